@@ -329,7 +329,8 @@ fn is_claim_of_voter(claim: &str, checked: &Checked) -> bool {
     power.iter().any(|(name, _)| claim == claim_of(checked, name))
 }
 
-/// Whether the claim's validator can use an empty volume: its member key is in a Secret, and it should run.
+/// Whether the claim's validator can use an empty volume: its member key is in a Secret, and it should run. A stopped
+/// validator gets none, so that a person can still restore its lost volume.
 fn may_be_empty(claim: &str, checked: &Checked) -> bool {
     let spec = &checked.spec;
     let validator =

@@ -30,6 +30,7 @@ pub(super) fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVo
         let location = locate(checked, observed, name);
         let health = Health::of_validator(observed, name);
         let is_counted = match votes.vote(name, location) {
+            // The vote of a validator that joins or leaves adds nothing to the quorum.
             Vote::Cast => power.has_vote(name),
             // No validator reports on this vote. A remote one is then assumed to be cast, and the readiness of a
             // local pod stands in for its vote.

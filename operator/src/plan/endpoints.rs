@@ -13,7 +13,7 @@ use crate::{
 /// How well a validator serves clients, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fitness {
-    /// It or its member key is not elected yet, or it was voted out.
+    /// The validator or its member key is not elected yet, or the validator was voted out.
     NoMember,
     /// It sees no quorum, or its disk is full.
     ReadsOnly,

@@ -24,7 +24,9 @@ pub(super) fn publish_genesis(input: &PlanInput<'_>) -> Option<PlanStep> {
     if live["data"] != manifest.value["data"] {
         return None;
     }
-    // A genesis that is to outlive the cluster must lose its owner, or it is deleted with the cluster.
+    // A genesis that is to outlive the cluster must lose its owner, or it is deleted with the cluster. The step removes
+    // the owner in a second request. If only that request has failed, `apply_if_needed` sees no difference, because it
+    // ignores fields that the manifest lacks.
     let must_lose_owner = controller_uid(live) == Some(input.checked.uid.as_str())
         && controller_uid(&manifest.value).is_none();
     if must_lose_owner {

@@ -111,6 +111,7 @@ fn check_quorum(input: &PlanInput<'_>, power: &Power, target: &str) -> Result<()
         );
         return Err(Explanation::new(Reason::AwaitingApproval, message));
     }
+    // `absent` is empty while another local validator needs a repair, so a waiver never excuses such a validator.
     let absent = absent_remote_validators(input, power, target);
     if !absent.is_empty() && absent.iter().all(|name| is_vote_waived(input, name)) {
         return Ok(());

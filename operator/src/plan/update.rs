@@ -84,8 +84,8 @@ fn resume(
     let is_another_broken = choose_next_change(input, changes)
         .is_some_and(|next| next.validator != *target && !input.is_working(&next.validator));
     if is_target_working && is_another_broken {
-        // The broken validator is changed first. Otherwise the target would wait for it to be ready, while its own
-        // change would wait for that of the target.
+        // The broken validator is changed first. Otherwise the update would be stuck: the target is not stopped until
+        // the broken validator is ready, and the change that may repair that validator comes after the target's.
         return None;
     }
     if change.to == operation.to {
@@ -195,7 +195,7 @@ fn advance(
         }
         NextAction::Await => {}
         NextAction::Restart => {
-            // The wait for this cluster's turn does not count towards the timeout.
+            // The timeout begins anew, so that the wait for this cluster's turn does not count towards it.
             if Turns::current(input.checked, input.observed).is_some() {
                 operation.started_at = Time(input.observed.now);
             }

@@ -20,7 +20,7 @@ pub(super) fn apply_supporting_objects(input: &PlanInput<'_>) -> Vec<PlanStep> {
 }
 
 /// Deletes objects of this cluster that the spec does not need. Volumes, the genesis and objects of
-/// validators with a vote are kept.
+/// validators whose vote may still be needed are kept.
 pub(super) fn delete_unneeded(input: &PlanInput<'_>) -> Vec<PlanStep> {
     let checked = input.checked;
     let mut desired = BTreeSet::from([(Kind::ConfigMap, checked.name.genesis())]);

@@ -195,8 +195,8 @@ pub trait StoreReader: Send + Sync + 'static {
     }
 
     /// The last pruned block; 0 if there is none. Blocks, headers and transactions up to it fail with
-    /// [`StoreError::Pruned`], and so do lists that may lack rows of [`Maintenance::first_unindexed`] blocks. The state,
-    /// outcomes and the unspent outputs of an owner stay whole.
+    /// [`StoreError::Pruned`], and so do lists that may lack rows of [`Maintenance::first_unindexed`] blocks. The
+    /// state, outcomes and the unspent outputs of an owner stay whole.
     fn pruned_to(&self) -> Height {
         Height(0)
     }
@@ -265,7 +265,8 @@ pub trait Maintenance {
     /// blocks that stay damaged, also after the next opening with [`crate::DamagedBlocks::Fetch`].
     ///
     /// # Errors
-    /// When that cannot be recorded, or the backend cannot be reached.
+    /// When the damaged blocks cannot be recorded, the index of a pruned store stays damaged, or the backend cannot be
+    /// reached.
     fn scrub(&self) -> Result<(), StoreError> {
         Ok(())
     }

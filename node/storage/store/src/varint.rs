@@ -3,7 +3,7 @@
 
 use cairn_ledger::encoding::{DecodeError, Reader, Writer};
 
-/// Seven bits of each byte contain the number. The highest one is set if more bytes follow.
+/// Seven bits of each byte contain the number. The eighth bit, [`MORE`], is set if more bytes follow.
 const BITS: u32 = 7;
 const MORE: u8 = 1 << BITS;
 
@@ -80,8 +80,9 @@ mod tests {
             let small = take_u32(&mut Reader::new("number", &bytes));
             assert_eq!(small.ok(), u32::try_from(number).ok());
         }
-        let others: [&[u8]; 3] = [&[0x80, 0], &[0xFF; 11], &[0xFF; 9]];
-        for bytes in others {
+        // Not the shortest form; more than 64 bits; no last byte.
+        let invalid: [&[u8]; 3] = [&[0x80, 0], &[0xFF; 11], &[0xFF; 9]];
+        for bytes in invalid {
             assert!(take(&mut Reader::new("number", bytes)).is_err());
         }
         let beyond = [&[0xFF; 9][..], &[2]].concat();

@@ -114,8 +114,8 @@ pub(crate) struct Call {
     started: Instant,
     deadline: Instant,
     attempt_timeout: Duration,
-    /// A range that contains all keys of the call. Orphaned locks are released in it, and its start is read to probe
-    /// TiKV.
+    /// A range that contains the keys that the call names; for an update, the keys that it reads. Orphaned locks are
+    /// released in this range, and its start is read to probe TiKV.
     key_range: Option<Range<Vec<u8>>>,
     _permits: Arc<Vec<OwnedSemaphorePermit>>,
 }
@@ -317,6 +317,7 @@ impl Call {
         {
             self.shared.connection.record_failure(&connection, failure);
         }
+        // A conflict or a refusal is an answer, so it does not count towards an outage.
         if !failure.is_unavailable() {
             return;
         }
@@ -402,8 +403,8 @@ async fn acquire(semaphore: &Arc<Semaphore>, count: usize) -> OwnedSemaphorePerm
     Arc::clone(semaphore).acquire_many_owned(count).await.expect("the semaphore is never closed")
 }
 
-/// `tikv-client` panics on some answers of servers. The known cases concern one-phase commits, so
-/// the next attempt uses two phases.
+/// `tikv-client` panics on some answers of servers. The known cases concern one-phase commits, so the error asks for
+/// two phases. A call that makes no such commit simply tries again.
 fn error_of_failed_task(error: JoinError) -> AttemptError {
     let message = match error.try_into_panic() {
         Ok(panic) => format!("tikv-client panicked: {}", panic_message(&*panic)),

@@ -202,6 +202,7 @@ async fn probe_until_reachable(shared: Weak<Shared>) {
         }
         let key = shared.reachability.probe_key();
         let call = Call::without_permits(&shared, CallKind::Probe);
+        // A successful attempt marks TiKV as reachable by itself, and the next round of the loop sees that.
         if let Err(failure) = call.attempt(|client| read_latest(client, key)).await {
             tracing::debug!(why = failure.message, "TiKV is still unreachable");
         }

@@ -18,7 +18,8 @@ use crate::{
 /// The number of phases of a commit.
 #[derive(Clone, Copy)]
 pub(crate) enum Phases {
-    /// One phase, if the transaction fits into one request.
+    /// One phase, if the transaction fits into one request; otherwise `tikv-client` uses two by itself. TiKV may still
+    /// decline the one phase, which fails the attempt with [`RetryAction::TwoPhases`].
     One,
     Two,
 }
@@ -62,9 +63,9 @@ pub(crate) async fn commit_writes(
 pub(crate) enum CommitProof {
     /// All written values.
     AllValues(Vec<Write>),
-    /// Only the last key of a transaction with sorted rows. That is enough because the keys that `tikv-client` fails to
-    /// send are always those after some key. This misses rows only when the transaction spans two regions, and the
-    /// first region splits while PD is unreachable.
+    /// Only the last key of a transaction with sorted rows. `tikv-client` sends the keys region by region, and stops at
+    /// a region that PD cannot name, so the last key is among the unsent keys. One case goes unnoticed: the transaction
+    /// spans two regions, and the first region splits while PD is unreachable.
     LastKey(Vec<u8>),
 }
 
@@ -78,8 +79,9 @@ pub(crate) async fn commit_and_read_back(
     read_back(client, commit_time, proof).await
 }
 
-/// Returns the time of the commit, which only [`read_back`] proves. When the commit has certainly failed, its
-/// locks are released, because they would block other clients for seconds.
+/// Commits a transaction that writes or locks `key_count` keys. Returns the time of the commit, which only
+/// [`read_back`] proves. When the commit has certainly failed, its locks are released, because they would block other
+/// clients for seconds.
 pub(crate) async fn commit_transaction(
     client: &TransactionClient,
     mut transaction: Transaction,
@@ -87,6 +89,7 @@ pub(crate) async fn commit_transaction(
 ) -> Result<Timestamp, AttemptError> {
     let error = match transaction.commit().await {
         Ok(Some(commit_time)) => return wait_for_pd(client, commit_time).await,
+        // `tikv-client` returns no time only for a transaction without keys, which no caller commits.
         Ok(None) => return Err(AttemptError::new(RetryAction::Reconnect, "a commit has no time")),
         Err(error) => error,
     };

@@ -211,6 +211,7 @@ fn region_error_action(error: &ProtoRegionError) -> RetryAction {
     if error.raft_entry_too_large.is_some() {
         RetryAction::Never
     } else if error.mismatch_peer_id.is_some() || error.store_not_match.is_some() {
+        // The request has reached another replica or store than the client's cache names.
         RetryAction::Reconnect
     } else {
         // No leader, busy, disk full, or moving. The state is transient, or an operator resolves it.

@@ -134,7 +134,8 @@ async fn collect(
     let age_ms = i64::try_from(options.older_than.as_millis()).unwrap_or(i64::MAX);
     let mut safe_point = safe_point_before(now.physical - age_ms);
     let mut outcome = CollectionOutcome::All;
-    // A running transaction extends the time to live of its primary lock. The limit 0 returns all locks.
+    // `cleanup_locks` below would roll back a running transaction, so the safe point stays before the oldest one. Such
+    // a transaction keeps its primary lock from expiring. The limit 0 returns all locks.
     let locks = client.scan_locks(&safe_point, .., 0).await?;
     let running_starts =
         locks.iter().filter(|lock| !has_expired(lock, &now)).map(|lock| lock.lock_version);
@@ -162,7 +163,8 @@ async fn collect(
     Ok(outcome)
 }
 
-/// A safe point in the millisecond before a time.
+/// A safe point with Cairn's logical part, in the millisecond before `ms`. Within `ms` itself, that large logical part
+/// could put it after the start of a transaction.
 fn safe_point_before(ms: i64) -> Timestamp {
     Timestamp { physical: (ms - 1).max(0), logical: OWN_LOGICAL, ..Timestamp::default() }
 }

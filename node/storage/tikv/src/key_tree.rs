@@ -26,7 +26,8 @@ pub struct KeyTree {
     nodes: BTreeMap<u64, TreeKey>,
 }
 
-/// The key of one number. In the tree it stands for `2^level` numbers.
+/// A node of the tree, from which the keys of `2^level` numbers follow. Callers get only leaves, which have level 0 and
+/// are the key of one number.
 #[derive(Clone, Copy)]
 pub struct TreeKey {
     level: u8,

@@ -173,6 +173,7 @@ async fn connect(url: String, settings: &Settings) -> Result<PdMember, AttemptEr
         let members = match send(channel.clone(), messages::GetMembers {}).await {
             Ok(members) => members,
             Err(mut failure) => {
+                // `Reconnect` means that the gRPC call has failed. An error in an answer of PD needs no such advice.
                 if failure.action == RetryAction::Reconnect {
                     failure.message += tls_advice(settings);
                 }

@@ -87,6 +87,7 @@ impl ReachabilityTracker {
         let last_success = failures.last_success;
         // Another attempt may have succeeded while this one ran. The outage cannot have begun before that.
         let since = *failures.first_failure.get_or_insert(attempt_started.max(last_success));
+        // A range may begin with the empty key, which cannot be read.
         if let Some(key) = key
             && !key.is_empty()
         {

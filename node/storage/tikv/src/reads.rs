@@ -63,6 +63,7 @@ impl Client {
         let reading = async {
             keys.iter().try_for_each(|key| check_key(key))?;
             let timestamp = call.timestamp().await?;
+            // A single chunk needs no task of its own, and no copy of its keys.
             if keys.len() <= KEYS_AT_ONCE {
                 return Ok(get_chunk(call.clone(), timestamp, keys).await?.into_iter().collect());
             }

@@ -20,7 +20,8 @@ use crate::{
     writes::{DecideFn, update_once},
 };
 
-/// An older transaction is not used. Garbage collection keeps versions for minutes longer.
+/// An older prepared transaction is not used. The limit is far below the age at which garbage collection drops the
+/// versions that such a transaction reads.
 const PREPARED_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// A transaction that has read and written nothing, so TiKV does not know it.
@@ -46,6 +47,8 @@ impl Client {
         let decide = Arc::new(decide);
         let replacing = async {
             check_key(&key)?;
+            // The attempt below prepares the next transaction. Its age and its connection are noted before that, so
+            // they can only make it count as outdated too early.
             let begun_at = Instant::now();
             let generation = self.shared.connection.generation();
             let prepared = self.take_prepared(generation);
@@ -63,6 +66,8 @@ impl Client {
                 *self.shared.prepared.lock() = next;
                 return Ok(Ok(()));
             }
+            // The fast path is tried only once, and its error is dropped. If it has committed without an answer,
+            // `decide` now sees its own value, as after any lost answer.
             let written_key = key.clone();
             let decide: Arc<DecideFn<(), E>> = Arc::new(move |values: &[Option<Vec<u8>>]| {
                 let writes = match decide(values.first().and_then(Option::as_deref))? {
@@ -133,7 +138,8 @@ mod tests {
     use super::*;
     use crate::Settings;
 
-    /// The requests for keys and for timestamps that `tikv-client` has sent in this process. No other test may send any.
+    /// The requests for keys and for timestamps that `tikv-client` has sent in this process. No other test may send
+    /// any.
     fn requests() -> [u64; 2] {
         let families = prometheus_of_tikv::gather();
         let count = |name: &str, kind: &str| {

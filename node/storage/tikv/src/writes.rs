@@ -77,7 +77,7 @@ impl Client {
             let write = |client| {
                 let writes = writes.clone();
                 async move {
-                    // The writes may exceed the single request that a commit in one phase needs.
+                    // `Call::retry` repeats an attempt unchanged, so it could not fall back from one phase to two.
                     let transaction = begin_transaction(&client, Phases::Two).await?;
                     commit_writes(&client, transaction, writes, vec![]).await
                 }
@@ -179,8 +179,8 @@ fn group_rows(rows: Vec<Pair>) -> Vec<Vec<Pair>> {
     groups
 }
 
-/// Rows that never change can be committed in one phase, because a late commit writes the same
-/// values. For a group that spans two regions `tikv-client` uses two phases.
+/// Commits a group in one phase if possible. A failed attempt is repeated without a read, unlike in [`insert`]: the
+/// rows never change, so an earlier attempt that commits late writes the same values.
 async fn put_group(call: Call, rows: Vec<Pair>) -> Result<(), CallError> {
     let mut phases = Phases::One;
     let mut retries = RetryState::new();
@@ -218,7 +218,7 @@ pub(crate) async fn update_once<T, E>(
     keys: Vec<Vec<u8>>,
     decide: Arc<DecideFn<T, E>>,
 ) -> Result<Result<T, E>, AttemptError> {
-    // The writes are not known yet, and may exceed the single request that a commit in one phase needs.
+    // `Call::retry` repeats this attempt unchanged, so it could not fall back from one phase to two.
     let mut transaction = begin_transaction(&client, Phases::Two).await?;
     let values = match &keys[..] {
         [key] => vec![transaction.get(key.clone()).await?],

@@ -48,6 +48,7 @@ impl AuthenticatedKeys {
         let bytes = blocks::join(&rows, height).map_err(|MissingPiece(number)| {
             self.damage_error(&blocks::key(height, number), "a piece of a block is not there")
         })?;
+        // A block may take many MiB, so its pieces are freed before decoding makes another copy.
         drop(rows);
         decode_block(&bytes, height, genesis)
             .map_err(|what| self.damage_error(&blocks::key(height, 0), what))
@@ -164,7 +165,8 @@ impl ReadAhead {
         self.buffered.front().is_some_and(|block| block.header.height == height)
     }
 
-    /// Does [`AuthenticatedKeys::read_block`]. It reads no further than `last`, because keys above the tip are no blocks.
+    /// Does [`AuthenticatedKeys::read_block`], and reads ahead up to `last`. That must not exceed the tip, because keys
+    /// above the tip are no blocks.
     pub(super) fn read_block(
         &mut self,
         tikv: &AuthenticatedKeys,

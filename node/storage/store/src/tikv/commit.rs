@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{StoreError, index::Indexer, next_block::NextBlock, pool};
 
-/// The only part that moves the tip.
+/// The only part of an open store that moves the tip.
 pub(super) struct Committer {
     /// Identifies this process in the tip, so that an older process detects a newer process.
     pub(super) process: [u8; 16],
@@ -31,8 +31,8 @@ pub(super) struct CommitState {
     pub(super) pinned: PinFile,
     /// Why all later commits fail.
     pub(super) fatal_error: Option<String>,
-    /// The tips of unanswered writes since the last commit. TiKV may have one of them, and the next attempt may have more
-    /// blocks or fewer.
+    /// The tips of unanswered writes since the last commit. TiKV may have one of them, which the next attempt must
+    /// accept as the old tip. That attempt may commit more blocks or fewer, so its new tip may be another.
     pub(super) unanswered: Vec<BlockReference>,
 }
 

@@ -37,7 +37,8 @@ pub(super) fn range_of_heights(letter: u8, heights: Range<Height>) -> Range<Vec<
     key(heights.start)..key(heights.end)
 }
 
-/// The rows that are written to TiKV when a block is committed: its pieces and `ends`.
+/// The rows of a block: its pieces, its certificate and its [`ends`]. `validators` is the number of validators in the
+/// genesis, which the encoding of a certificate needs in protocol 1.
 pub(super) fn block_rows(block: &Block, validators: usize) -> Vec<Pair> {
     let (uncertified, certificate) = block.encode_apart(validators);
     let height = block.header.height;

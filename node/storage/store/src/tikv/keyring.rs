@@ -40,8 +40,9 @@ pub(super) const ENCRYPTED: u8 = 0xFF;
 /// The letter of the family and the height, with which each key of a block begins.
 const KEY_PREFIX_BYTES: usize = 1 + 8;
 
-/// Follows the height in the keys of a rewritten block, before the id of its version. No piece has a greater number, so
-/// those keys sort behind the first version.
+/// Follows the height in the keys of a rewritten block, before the id of its version. A key of the first version has at
+/// most a number there, of which the certificate's is the greatest and equals these bytes. So the longer keys of later
+/// versions sort behind the first version.
 const LATER_VERSION: [u8; 2] = [0xFF; 2];
 
 /// A new key for a block.
@@ -200,10 +201,12 @@ impl Keyring {
         } else {
             *self.tree.write() = tree;
         }
+        // A pruning may have saved the tree, and ended before it changed the parts.
         self.parts.remove_below(parts, first)
     }
 
-    /// Replaces `tikv.keys` durably. Readers use the earlier keys until then.
+    /// Replaces `tikv.keys` durably. Readers use the earlier keys until then. A crowded tree first moves out each part
+    /// that has small nodes.
     fn save(&self, mut tree: KeyTree) -> Result<(), StoreError> {
         if is_crowded(&tree) {
             let first = tree.first();

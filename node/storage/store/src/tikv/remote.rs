@@ -260,6 +260,7 @@ impl RemoteKeys for TikvKeys {
         self.call_blocking(WRITE_TIMEOUT, |client| async move {
             let update = update(client.clone(), key, decide, name.clone());
             let (updated, put) = tokio::join!(update, put_each(client, rows, name));
+            // If both fail, the update's error counts: it may report another writer, which no repetition can mend.
             updated.and(put)
         })
     }

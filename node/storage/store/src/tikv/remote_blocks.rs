@@ -48,7 +48,7 @@ pub(super) struct RemoteBlocks {
     /// Readers share this lock, so that the version of a block stays in TiKV until they have read and cached it.
     reading: RwLock<()>,
     cache: Mutex<BlockCache>,
-    /// Where the latest reads have ended, the oldest first.
+    /// Where the latest reads have ended, with the blocks that they have read ahead. The oldest comes first.
     readers: Mutex<VecDeque<ReadAhead>>,
     /// Readable blocks with a false mark of erasure.
     distrusted: Mutex<BTreeSet<Height>>,
@@ -116,6 +116,8 @@ impl RemoteBlocks {
         assert!(readers.len() <= READERS_MAX, "the readers are within their limit");
     }
 
+    /// Reads a block from TiKV, and leaves the cache alone. It does not take [`RemoteBlocks::reading`], so only a
+    /// caller that holds [`RemoteBlocks::rewriting`] is sure that the version stays in TiKV meanwhile.
     pub(super) fn read_uncached(&self, height: Height) -> Result<Block, StoreError> {
         self.tikv.read_block(height, &self.genesis)
     }

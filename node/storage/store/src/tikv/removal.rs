@@ -1,4 +1,5 @@
-//! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete the blocks that they have encrypted.
+//! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete the blocks that those
+//! keys have encrypted.
 //!
 //! To *erase* is to rewrite a block without the data of some transactions, which leaves *marks* in it. To *prune* is to
 //! drop the oldest blocks. TiKV keeps deleted values in its logs and backups, so only the destroyed key makes them
@@ -101,8 +102,8 @@ impl TikvStore {
         Ok(())
     }
 
-    /// Deletes clear blocks of this validator's earlier volumes. Their encrypted blocks are unreadable without the keys
-    /// on those volumes.
+    /// Deletes the first version of these blocks from this validator's earlier volumes. Only a first version can be in
+    /// clear; encrypted versions are unreadable without the keys on those volumes.
     fn delete_in_other_volumes(&self, heights: &[Height]) -> Result<(), StoreError> {
         let Some(all_volumes) = &self.all_volumes else { return Ok(()) };
         if heights.is_empty() {

@@ -1,4 +1,5 @@
-//! Checks every block against its certificate, its parent and the state that it names, and the index against the blocks.
+//! Checks every block against its certificate, its parent and the state that it names, and the index against the
+//! blocks.
 //!
 //! A missing or wrong key is written again, because it follows from a certified block; a foreign row is removed. A
 //! missing block is fetched from a peer ([`Scrub::repair`]), and a wrong index is rebuilt.
@@ -30,7 +31,7 @@ use crate::{
     DamageCounts, Findings, Problem, Rows, StoreError, certified, files::corrupt, index::Indexer,
 };
 
-/// The number of keys per scan where they may be the pieces of large blocks.
+/// The least number of keys in a page of a scan. It is small, because each key may hold a whole piece of a large block.
 const PAGE_LENGTH_MIN: u32 = 16;
 /// The number of blocks after a damaged block that a step reads while they are damaged too.
 const DAMAGED_PER_STEP_MAX: u64 = 64;
@@ -146,6 +147,7 @@ impl Scrub {
     /// the store, and ends early only if the store is interrupted or dropped.
     pub(super) fn run(&self) -> Result<ScrubReport, StoreError> {
         self.index.scrub(&Pace::at_once());
+        // The pass cannot compare an index that is being rebuilt.
         self.index.wait_for_repairs()?;
         let mut pass = self.new_pass();
         let should_continue = |_: &Pass, _| {
@@ -153,6 +155,7 @@ impl Scrub {
             !requests.is_interrupted && !requests.is_dropped
         };
         if self.advance(&mut pass, &should_continue)? {
+            // The pass may have found wrong rows in the index, and requested another rebuild.
             self.index.wait_for_repairs()?;
             self.resolve_damage_note()?;
         }
@@ -226,7 +229,8 @@ impl Scrub {
         } else {
             step.bytes = self.check_stored_blocks(pass)?;
             step.blocks = pass.next.0 - first.0;
-            // A small block has a piece and a certificate, and a page that is not full ends the scan.
+            // One page covers the batch that was just checked: a small block has a piece and a certificate. The page
+            // has space for one more key, because only a page that is not full ends the scan.
             page_length = page_length.max(2 * pass.previous_batch_length as u32 + 1);
         }
         assert!(pass.next > first, "every step advances the pass");
@@ -390,7 +394,7 @@ impl Scrub {
         Ok(false)
     }
 
-    /// Removes the foreign rows of a range, which it scans in pages of `page_length` keys. Returns the bytes that it has read.
+    /// Removes the foreign rows of a range, which it scans in pages of `page_length` keys. Returns the bytes read.
     fn remove_foreign_rows(
         &self,
         mut range: Range<Vec<u8>>,

@@ -17,7 +17,8 @@ const GROUP_BLOCKS: u64 = if cfg!(test) { 4 } else { 1024 };
 pub(super) struct GroupSizes {
     /// The bytes of each complete group of blocks, by its first height.
     sums: BTreeMap<Height, u64>,
-    /// The bytes of each block in the few groups of which the last call has needed only a part.
+    /// The bytes of each block in the groups whose sum was of no use to the last call: incomplete groups, and the group
+    /// in which its limit was reached. The next call probably needs them again.
     by_block: BTreeMap<Height, u64>,
 }
 
@@ -55,10 +56,10 @@ impl TikvStore {
             }
             let first = first_stored_in_group(last, pruned, &absent);
             let is_complete = last.0 + 1 - first.0 == GROUP_BLOCKS;
-            let room = max_bytes - newest.bytes;
+            let bytes_left = max_bytes - newest.bytes;
             if is_complete
                 && let Some(&sum) = sums.get(&first)
-                && sum <= room
+                && sum <= bytes_left
             {
                 newest.extend_to(first, sum);
                 continue;
@@ -68,7 +69,7 @@ impl TikvStore {
             if is_complete {
                 sums.insert(first, sum);
             }
-            if !is_complete || sum > room {
+            if !is_complete || sum > bytes_left {
                 by_block.extend(&sizes);
             }
             for (height, size) in sizes.into_iter().rev() {

@@ -33,7 +33,7 @@ const BLOCK_PAUSE_MAX: Duration = Duration::from_millis(50);
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// The height in the position of a pass that has ended.
 const ENDED: Height = Height(u64::MAX);
-/// The content of the note during the pass that it has started.
+/// The content of the damage note once the urgent pass that it requests has begun.
 const NOTE_DURING_PASS: &str = "scrubbing\n";
 
 impl Scrub {
@@ -83,7 +83,8 @@ impl Scrub {
         }
     }
 
-    /// Continues a pass, and saves its position. Returns whether it has ended. `wait` pauses, and returns whether to go on.
+    /// Continues a pass, and saves its position. Returns whether it has ended. `wait` pauses, and returns whether to
+    /// go on.
     ///
     /// The pauses for all blocks take half of the period, and leave the other half for the reads.
     pub(in crate::tikv) fn run_paced(
