@@ -40,7 +40,7 @@ pub enum JournalError {
     },
     /// The file belongs to another chain.
     #[error(
-        "SIGN_STATE_FOREIGN_CHAIN: the signing state is of chain {found}, not {wanted}; give this chain its own data directory, or {NEW_KEY}"
+        "SIGN_STATE_FOREIGN_CHAIN: the signing state is of chain {found}, not {wanted}; give this chain its own data directory"
     )]
     ForeignChain {
         /// The chain in the file.
