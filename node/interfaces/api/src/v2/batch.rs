@@ -94,7 +94,7 @@ pub(super) enum Reports {
         ("wait" = Option<String>, Query, description = "When to respond. `accepted` (default): once the transaction is pending; `committed`: once it is decided", pattern = "^(accepted|committed)$"),
         ("certify" = Option<bool>, Query, description = "For one transaction that is expired or committed: lets a block refuse it, and responds with the receipt of that refusal"),
         ("checkpoint" = Option<u64>, Query, description = "With `certify`: the height of the checkpoint in the trust file that will verify the receipt"),
-        ("Cairn-Group-Members" = Option<String>, Header, description = "For one member of a group: the hashes of all members in their order, separated by commas. The validator then holds no other transaction for this group"),
+        ("Cairn-Group-Members" = Option<String>, Header, description = "For one member of a group: the body hashes of all members in their order, separated by commas. The validator then rejects other transactions that claim to be members"),
     ),
     request_body(
         description = "Signed transactions of the BigchainDB 2.0 specification, at most 4 MiB together, 64 KiB each",

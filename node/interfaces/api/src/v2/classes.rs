@@ -63,9 +63,9 @@ fn read_listed_class(
 
 /// A class
 ///
-/// A version of a class with its definition. The keys that it lists have not agreed to that: the `issuers` of
-/// `/api/v2/assets/{id}`, with the `id` of this response, are those who declared it. On a shard to which the
-/// class was carried, `id` is a delivery: ask the first shard who declared it.
+/// A version of a class with its definition. A definition can list any keys as administrators and issuers, without
+/// their signatures. To learn who declared the version, read `issuers` from `/api/v2/assets/{id}`, with the `id` of
+/// this response. On a shard to which the class was carried, `id` is a delivery, so ask the first shard instead.
 #[utoipa::path(
     get,
     path = "/api/v2/classes/{name}",
@@ -170,7 +170,8 @@ async fn get_unique_value(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiErro
 
 /// The assets with many unique values
 ///
-/// The same for up to 1,000 values, all at one height. It changes nothing, and needs the right to read.
+/// For each of up to 1,000 values of a unique field, the asset that has the value, or null. All are read at one height.
+/// The request changes nothing, and needs the right to read.
 #[utoipa::path(
     post,
     path = "/api/v2/unique-values",

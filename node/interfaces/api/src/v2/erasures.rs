@@ -119,7 +119,7 @@ async fn list_erasures(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> 
 ///
 /// The transactions that lack their data on this node, although no committed erasure covers them. A restore to an
 /// earlier block leaves them, and a new erasure proves them. The list is in the order of the ids. The answer is 503
-/// while the node has blocks to search or marks to decide.
+/// until the node has searched its blocks for marks, and has found out which marks are proven.
 #[utoipa::path(
     get,
     path = "/api/v2/erasures/unproven",

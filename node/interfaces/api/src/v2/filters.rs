@@ -30,7 +30,8 @@ pub(super) struct Paging {
 #[into_params(parameter_in = Query)]
 pub(super) struct ByContent {
     /// A condition. Paths begin with `asset` or `metadata`; `= != < <= > >=`, `^=` for how a string begins,
-    /// `exists`; `and or not ( )`; JSON strings and numbers, true, false, null. Arrays are searched
+    /// `exists`; `and or not ( )`; JSON strings and numbers, true, false, null. A comparison with an array holds if any
+    /// element matches
     #[param(max_length = 4096, example = "asset.kind = \"car\" and metadata.km < 1000")]
     filter: Option<String>,
     /// Only rows of assets of this class
@@ -85,7 +86,8 @@ pub(super) struct ByOutput {
     /// `asset` adds the kind, class and issuers of its asset to each output
     #[param(pattern = "^asset$")]
     include: Option<String>,
-    /// `state` lists the unspent shares of `public_key` without their transactions. Validators that prune can certify that
+    /// `state` lists the unspent shares of `public_key` without their transactions. Even validators that have pruned
+    /// those transactions can sign this list as a certified read
     #[param(pattern = "^state$")]
     source: Option<String>,
 }

@@ -96,7 +96,8 @@ async fn list_links(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
 
 /// A link
 ///
-/// With `asset_id` it has the tallies of that asset, which a lock over a link with a cap must continue.
+/// With `asset_id`, the response has that asset's tallies: the totals of its shares that have passed over the link.
+/// If the link has a cap, a client needs them to build a lock, which must state the next tally.
 #[utoipa::path(
     get,
     path = "/api/v2/links/{name}",
@@ -162,8 +163,9 @@ async fn get_link_votes(api: &Arc<Api>, request: Request) -> Result<Response, Ap
 /// Proofs for another ledger
 ///
 /// Changes of the validators and notices with their certificates, in the form that the other ledger takes as a
-/// delivery. It needs the right to read. A fact that no block proves any more is announced again, so a later request
-/// gets it. docs/reference/links.md has the layout.
+/// delivery. It needs the right to read. A block proves nothing once it is pruned, its validators have changed, or it
+/// precedes the link's checkpoint. The node then announces the requested fact again in a new block, so a later request
+/// gets the proof. docs/reference/links.md has the layout.
 #[utoipa::path(
     post,
     path = "/api/v2/notices",

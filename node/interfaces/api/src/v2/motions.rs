@@ -23,7 +23,8 @@ use crate::{Api, ApiState, error::ApiError, heights::wait_for_federation, with_h
 ///
 /// Which of the current members have voted to close a class, to freeze a link, or to replace the keys of an authority.
 /// Give one of `close_class`, `freeze_link` and `replace_authority`.
-/// For a link it is the motion that has made the current version, or else the next one.
+/// If a freeze has made the current version of the link, `freeze_link` gives the votes for that freeze. Otherwise it
+/// gives the votes for the next freeze.
 #[utoipa::path(
     get,
     path = "/api/v2/motion-votes",

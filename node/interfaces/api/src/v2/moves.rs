@@ -29,8 +29,8 @@ use crate::{
 
 /// Open moves
 ///
-/// The moves that are locked here, by their ids. Unlike in other lists, each page shows the last block: a move that
-/// is open from the first page to the last is listed once.
+/// The moves that are locked here, in the order of their ids. Each page is valid at the latest height, and not at the
+/// height of the first page. A move that stays open from the first page to the last is listed exactly once.
 #[utoipa::path(
     get,
     path = "/api/v2/moves",

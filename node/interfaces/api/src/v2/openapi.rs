@@ -379,6 +379,7 @@ pub(super) async fn page_file(PathSegment(path): PathSegment) -> Response {
         document.to_string()
     });
     match path.as_str() {
+        // `PathSegment` is empty for a path that is not UTF-8, and `serve_file` would answer that with `index.html`.
         "" => ApiError::NotFound.to_v2_response(),
         "openapi.json" => json_text(StatusCode::OK, DOCUMENT.as_str()),
         path => serve_file(path),

@@ -37,8 +37,8 @@ use crate::{
 
 /// The receipt of a place in a block
 ///
-/// As the receipt of a transaction. An id leads only to the first decision; this also proves the
-/// refusal of a duplicate, or of bytes without an id.
+/// The receipt of the transaction at this index. `/api/v2/transactions/{id}/receipt` proves only the first decision
+/// on an id. This route can also prove the refusal of a duplicate, or of bytes without an id.
 #[utoipa::path(
     get,
     path = "/api/v2/blocks/{height}/receipts/{index}",
