@@ -127,6 +127,7 @@ mod tests {
         for batch in [&half, &half, &half, &large, &half] {
             answers.push(append_queue.push(batch.clone()).unwrap());
         }
+        // The caller of the second batch gives up, so the first group has the first and the third batch.
         drop(answers.remove(1));
         let sizes =
             |group: &[QueuedAppend]| group.iter().map(|it| it.batch.len()).collect::<Vec<_>>();

@@ -104,8 +104,8 @@ impl Follower<'_> {
         }
     }
 
-    /// Makes the reads that are due. Returns the lease if it was acquired. The caller records every error, and the two
-    /// regular reads also record their success.
+    /// Makes the reads that are due. Returns the lease if it was acquired. The caller records every error. Only the
+    /// periodic reads of the lease and of new slots record a success, which clears that error.
     async fn poll(&mut self) -> Result<Option<AcquiredLease>, CallError> {
         let shared = self.shared;
         let view = &shared.view;

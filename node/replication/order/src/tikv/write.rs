@@ -74,6 +74,8 @@ pub(super) async fn write_while_leased(shared: &Arc<SharedState>, acquired: Acqu
     let mut renewing = JoinSet::new();
     renewing.spawn(renew_lease(Arc::clone(&term), lease));
     write_queued_batches(&term).await;
+    // Unless the term has ended already, the validator stops or a slot has failed. So "deposed" here covers a fenced
+    // writer and a damaged log, and does not mean the complaints of `crate::supervision`.
     term.end("stopped or deposed");
     shared.set_writer(KnownWriter { holder: None, term: term.number, is_writing: false });
     // A stopping validator lets `renew_lease` release the lease, so that the next writer need not wait for its expiry.

@@ -18,7 +18,7 @@ const _: () = assert!(SHARE.is_power_of_two());
 pub struct HeaderDraft<'a> {
     /// The chain that the block extends.
     pub tip: &'a Tip,
-    /// The last position of the log that the block contains.
+    /// The block's [`Header::order_to`]: its last position in the log or, from protocol 3 on, a count of batches.
     pub order_to: Position,
     /// The federation before and after the block; `None` in protocol 1.
     pub federation: Option<FederationLink>,

@@ -20,7 +20,8 @@ pub struct Tip {
     pub block: BlockId,
     /// The time of the last block, in milliseconds since 1970; 0 before the first.
     pub time_ms: u64,
-    /// The last log position that a block contains.
+    /// The [`Header::order_to`] of the last block; 0 before the first. From protocol 3 on it is a count of batches, and
+    /// no position in a log.
     pub order: Position,
     /// The state root after the last block.
     pub state_root: Hash,

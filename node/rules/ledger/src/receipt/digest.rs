@@ -1,8 +1,9 @@
-//! A certified digest: the root over all blocks, with the header that commits to it.
+//! A certified digest: the Merkle root over all blocks, with the last block's header and certificate to prove it.
 //!
 //! From protocol 4 on, the state root in a header covers two things: the hash of the state's rows before the block, and
-//! the Merkle root over all earlier blocks. The file has the first as `state_hash`, and the second follows from its
-//! `path`. So a verifier can compute the state root again.
+//! the Merkle root over all earlier blocks. The file has the first as `state_hash`. The second follows from the file's
+//! `path`, because the path of the last block consists of the subtrees of all earlier blocks. So a verifier can check
+//! the path against the state root. The path and the header's own id then give the root over all blocks.
 
 use serde_json::json;
 

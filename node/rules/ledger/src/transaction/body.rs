@@ -91,8 +91,9 @@ fn read_input(input: &Value<'_>, strictness: Strictness) -> Result<FulfilledInpu
             Refusal::ConditionLimit(limit.to_string())
         }
     })?;
-    let fulfills = field("fulfills");
-    let spends = if fulfills.is_null() { None } else { Some(read_reference(fulfills)) };
+    // The JSON's `fulfills` names the spent output. It is not `Input::fulfils`, which is a condition.
+    let reference = field("fulfills");
+    let spends = if reference.is_null() { None } else { Some(read_reference(reference)) };
     let owners_before = read_keys(field("owners_before"))?;
     let input = Input { owners_before, spends, fulfils: fulfillment.fingerprint() };
     Ok(FulfilledInput { input, fulfillment })
