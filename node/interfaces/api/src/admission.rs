@@ -222,8 +222,8 @@ impl Admission {
         let state = self.catch_up().await?;
         let LastChange { height, changed } = self.query.last_change();
         let status = self.status.borrow();
-        // The store and the history each know the height of the last block that `changed` the federation. The history
-        // takes that block only when its epoch begins. Until then admission applies the rules from before the block.
+        // The store knows the last block that `changed` the federation as soon as that block is committed. Admission
+        // takes its protocol from the federation's history, which gets the block only when the new epoch begins.
         let is_epoch_changing = self.query.history().tip().changed() < changed;
         // `best_peer` is the height that the chain is known to have.
         let knows_no_later_block = status.voting && status.best_peer <= height.0;

@@ -59,8 +59,10 @@ pub enum ApiError {
     Busy(Busy),
     #[error("{0}")]
     Group(GroupError),
+    /// With `certify=true`: no receipt can prove the outcome of the transaction.
     #[error("the transaction {0}")]
     NotCertifiable(&'static str),
+    /// With `certified=true`: too few validators have taken part in a certified read.
     #[error("the read cannot be certified now: {0}")]
     NotCertified(String),
     #[error("more requests arrive than can be checked; try again in 1 s")]
@@ -134,6 +136,7 @@ pub enum ApiError {
     ReceiptSyntax(String),
     #[error("{name}: {text}")]
     Parameter { name: &'static str, text: &'static str },
+    /// Like [`ApiError::Parameter`], with a text that is built at run time.
     #[error("{name}: {wanted}")]
     Value { name: &'static str, wanted: String },
     #[error("filter, at character {at}: {wanted}")]
@@ -176,6 +179,7 @@ pub enum ApiError {
     NoUpgrade,
     #[error("{0} streams are open, which is the maximum; try again in {RETRY_STREAMS_S} s")]
     TooManyStreams(usize),
+    /// Like [`ApiError::UnknownParameter`], in BigchainDB's words for API v1.
     #[error("Unknown arguments: {0}")]
     UnknownArguments(String),
     #[error("Not found")]
@@ -268,6 +272,7 @@ impl ApiError {
             Self::SignatureInvalid { .. } => ErrorCode::SigInvalid,
             Self::TooFewSignatures { .. } => ErrorCode::ConditionUnmet,
             Self::RefusedInBlock(_, refusal) => ErrorCode::named(refusal.code()),
+            // Despite its name, this code covers every reason why no decision came in time.
             Self::Undecided { .. } => ErrorCode::NoQuorum,
             Self::StillPending(_) => ErrorCode::TxNotDecided,
             Self::Group(GroupError::TooLarge { .. } | GroupError::TooManySteps(_)) => {
@@ -276,6 +281,7 @@ impl ApiError {
             Self::Group(GroupError::WrongHashes | GroupError::FalseMember) => {
                 ErrorCode::GroupIncomplete
             }
+            // The remaining errors of groups, `Crowded` and `Busy`, also mean that the mempool has no room.
             Self::Busy(_) | Self::Group(_) => ErrorCode::PoolFull,
             Self::NotCertifiable(_) => ErrorCode::NotCertifiable,
             Self::NotCertified(_) => ErrorCode::NotCertified,

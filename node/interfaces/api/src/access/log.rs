@@ -221,6 +221,7 @@ impl Drop for RequestLog {
         let transactions = transactions.load(Relaxed);
         let height = decided_height.load(Relaxed);
         tracing::info!(
+            // Users' log filters name this target (docs/reference/logs.md), so it does not begin with `cairn_node`.
             target: "cairn::access",
             method = self.method.as_str(),
             route,

@@ -17,8 +17,8 @@ const PREFLIGHT_MAX_AGE_S: u64 = 600;
 /// Origins that may read responses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origins {
-    /// All origins, as in BigchainDB. This is safe because there are no cookies: a page can only
-    /// send a key that it has.
+    /// All origins, as in BigchainDB. This is safe, because a page can only use a key that it has: the explorer's
+    /// cookie is `SameSite=Strict`, and browsers show no response with `*` to a request that had cookies.
     Any,
     /// Only these, spelled as browsers do: `https://app.example`.
     Only(Vec<String>),

@@ -59,7 +59,7 @@ pub(crate) struct Buckets<K> {
 struct BucketTimes<K> {
     /// When the bucket of each client is full again.
     full_at_ns: HashMap<K, u64>,
-    /// When the bucket is full again that all further clients share, once there are `clients_max` buckets.
+    /// When the shared bucket is full again. New clients share it while `full_at_ns` has `clients_max` entries.
     shared_full_at_ns: u64,
     last_sweep_ns: u64,
 }

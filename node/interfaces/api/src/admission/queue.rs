@@ -1,7 +1,8 @@
 //! The requests that wait for their check, and the limit of concurrent lists. Clients share both fairly.
 //!
-//! The *load* of a request is the work of verifying it, by [`load_of`]. A *suspect* is a client whose requests have
-//! been expensive. They are verified apart, so that they do not slow down those of the others.
+//! The *load* of a request is the work of verifying it, by [`load_of`]. A *suspect* is a client that has sent an
+//! invalid signature, or has used up its steps in a check. Its requests are checked apart from the others and after
+//! them, so that they do not slow the others down.
 
 use std::collections::{HashMap, HashSet};
 
@@ -27,8 +28,7 @@ pub(super) struct RequestQueue {
     requests: FairQueue<AdmissionRequest>,
     /// The sum of [`load_of`] over all waiting requests.
     load: usize,
-    /// The clients that have sent an invalid signature, or more steps than one check has. Within a check, their
-    /// requests come last.
+    /// A client stays a suspect until the set reaches [`SUSPECTS_MAX`].
     suspects: HashSet<ClientId>,
 }
 

@@ -90,7 +90,6 @@ impl ApiError {
             | Self::OutputIndex { .. }
             | Self::SignatureInvalid { .. }
             | Self::TooFewSignatures { .. } => StatusCode::BAD_REQUEST,
-            Self::MethodNotAllowed => StatusCode::METHOD_NOT_ALLOWED,
             // BigchainDB's clients expect 429 for back-pressure of any kind.
             Self::Busy(_) | Self::Group(GroupError::Busy(_) | GroupError::Crowded) => {
                 StatusCode::TOO_MANY_REQUESTS
