@@ -21,8 +21,8 @@ use tokio::runtime::Handle;
 
 pub use self::work::{Finish, Verdict, Work};
 
-/// A check takes work from a source until it has this load: 1,024 small transactions. Larger batches are not verified
-/// faster.
+/// A check takes work from a source until it has this load: 1,024 small transactions. A larger check would be no
+/// faster per signature.
 pub const CHECK_LOAD: usize = BATCH_BYTES_MAX;
 
 /// The load of peers' transactions that starts a further thread. A smaller load waits for the thread that is busy.

@@ -14,8 +14,8 @@ use cairn_ledger::{
 /// Names a transaction on which another one depends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Prerequisite {
-    /// The transaction that created an input, the asset or the subject of a statement, or the delivery that proves a
-    /// move.
+    /// A transaction whose id the other one names: the one whose output it spends, the CREATE of its asset or of the
+    /// asset in its term `about`, or the delivery that proves its move.
     Transaction(TransactionId),
     /// The declaration of one version of a class, named by its key in the registry. Such keys have the form of outputs.
     Class(OutputReference),
@@ -67,6 +67,7 @@ impl Prerequisite {
         const RULES: [Rule; 6] = [
             Rule::ClassUnknown,
             Rule::ClassVersion,
+            // An asset whose CREATE is still pending counts as an asset without a class.
             Rule::ClassMismatch,
             Rule::SubjectUnknown,
             Rule::MoveUnproven,

@@ -250,7 +250,7 @@ mod tests {
             (vec![h, 0, 0, 0],          0,  "one is ahead"),
             (vec![-h, 0, 0, 0],         0,  "one is behind"),
             (vec![h, h, 0, 0],          0,  "half are ahead"),
-            (vec![-h, -h, 0, 0],        -h, "half are behind, or half are ahead"),
+            (vec![-h, -h, 0, 0],        -h, "half are behind: the earlier median counts"),
             (vec![h, h, h, 0],          h,  "most are ahead"),
             (vec![h, h, h, 0, 0, 0, 0], 0,  "a minority of seven"),
             (vec![-h, -h, h, 0, 0, 0, 0], 0, "on both sides"),
@@ -339,7 +339,7 @@ mod tests {
             clocks.offset(unix(answered.as_millis() as i64), answered).unwrap()
         };
         assert_eq!(read(0, 0, 10), ClockOffset { ms: 0, error_ms: 5 });
-        assert_eq!(read(700, 5, 1600), ClockOffset { ms: 0, error_ms: 5 }, "that was the way back");
+        assert_eq!(read(700, 5, 1600), ClockOffset { ms: 0, error_ms: 5 }, "a slow answer loses");
         assert_eq!(read(HOUR, 10, 1600), ClockOffset { ms: -HOUR, error_ms: 800 }, "it was set");
         assert_eq!(read(HOUR, 15, 10).error_ms, 5);
     }

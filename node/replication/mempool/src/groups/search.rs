@@ -18,7 +18,7 @@ use cairn_ledger::{
 use super::{Claim, GroupError};
 use crate::ClientId;
 
-/// Maximum number of combinations of claimants that one arrival hashes.
+/// Maximum number of combinations that one search hashes. Each member that arrives starts a search.
 const COMBINATIONS_MAX: usize = 1024;
 
 /// The claims that have the same member hash. They differ at most in signatures and white space.

@@ -196,8 +196,8 @@ impl MempoolState {
         requeued
     }
 
-    /// Queues the deferred entries whose prerequisites are decided or are queued by this call, in order
-    /// of arrival. Returns their number.
+    /// Queues the deferred entries whose prerequisites are decided or are queued by this call, in order of arrival.
+    /// Returns their number. Any other prerequisite may be in a batch already, which a later batch can overtake.
     pub(crate) fn requeue_deferred(&mut self) -> u64 {
         let mut requeued = HashSet::new();
         for (serial, transaction) in std::mem::take(&mut self.deferred) {
