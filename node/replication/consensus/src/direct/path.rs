@@ -207,8 +207,8 @@ impl DirectPath {
     fn is_worth_relaying(&self, slot: SigningSlot, current_round: u32) -> bool {
         let heights_after_tip = slot.height.0.checked_sub(self.pool.tip().0);
         match heights_after_tip {
-            // The height is decided here, but a peer may still lack the votes. `current_round` is of the next height,
-            // so the limit is fixed: the first two rounds.
+            // The height is decided here, but a peer may still lack the votes. One that lacks the proposal fetches the
+            // decided block instead. `current_round` is of the next height, so the limit is the first two rounds.
             Some(0) => slot.kind != SignedKind::Proposal && slot.round <= 1,
             // The height in progress.
             Some(1) => slot.round <= current_round + 1,

@@ -201,6 +201,8 @@ impl Pool {
         early.map(|entry| entry.batch.id())
     }
 
+    /// Whether a batch is beyond its [`LIFETIME`], or of an earlier epoch. No origin waits for a batch of an earlier
+    /// epoch: each epoch begins with empty pools, and the transactions that are still pending get new batches.
     fn is_expired(&self, origin: &Origin) -> bool {
         origin.height < self.epoch || origin.height.0.saturating_add(LIFETIME.into()) <= self.tip.0
     }

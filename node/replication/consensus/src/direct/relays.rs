@@ -22,8 +22,8 @@ const SLOW_MARGIN: Duration = Duration::from_millis(200);
 /// Other peers become the relays after so many ticks, because one may lie or not reach the origin.
 const TICKS_PER_RELAY: usize = 8;
 
-/// The number of peers that relay for one validator. Proposals and votes are small, so all of them pass those on.
-/// Only the first passes on batches.
+/// The number of peers that relay for one validator. Each relay passes on proposals and votes, which are small.
+/// Only the first relay passes on batches.
 const RELAYS_PER_VALIDATOR: usize = 2;
 
 /// What a peer shall pass on: the fields of a [`Note::Relay`].

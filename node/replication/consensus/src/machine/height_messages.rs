@@ -138,14 +138,15 @@ impl HeightMessages {
         }
     }
 
-    /// The bit set of the validators that signed any message of this height.
+    /// The bit set of the validators that signed a kept proposal or vote, or the round certificate.
     pub(crate) fn signers(&self) -> u128 {
         let mut signers = 0;
         for round in self.rounds.values() {
             signers |= bit_set(round.prevotes.keys().chain(round.precommits.keys()).copied());
             signers |= bit_set(round.proposals.iter().map(|proposal| proposal.validator));
         }
-        // The votes of a certificate are not in `rounds` if their round is too far ahead.
+        // The votes of a certificate are in `rounds` too, unless their round is too far ahead. Then only a round
+        // certificate can lead the voting rules to that round, so `polka` is not counted.
         if let Some(certificate) = &self.round_certificate {
             signers |= bit_set(certificate.signers());
         }

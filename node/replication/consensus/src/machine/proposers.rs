@@ -33,7 +33,7 @@ impl Machine {
         self
     }
 
-    /// The scores after the tip; `None` before protocol 3.
+    /// The scores after the tip, or after the decided block while that is being stored; `None` before protocol 3.
     pub fn turns(&self) -> Option<&Turns> {
         self.turns.as_ref()
     }

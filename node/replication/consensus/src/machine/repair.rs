@@ -210,7 +210,7 @@ impl Machine {
         let count = self.set.validators().len() as u64;
         // A node that is no validator has no index, and takes the turns of the first one.
         let own_index = u64::from(self.me.map_or(0, |me| me.peer()));
-        let turn = (own_index + self.statuses_sent) % count.max(1);
+        let turn = (own_index + self.statuses_sent) % count;
         self.is_me(signer) || turn < RELAYS
     }
 }
