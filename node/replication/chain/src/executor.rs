@@ -296,6 +296,7 @@ impl Executor {
         if let Err(fault) = block::follows(&tip, header, header.time_ms) {
             return Err(Verdict::Invalid(fault.to_string()));
         }
+        // Nobody may propose a recovery for a vote. It reaches a validator only as a block that members have signed.
         if is_recovery(header) {
             return Err(Verdict::Invalid("members approve a recovery, by signing it".to_owned()));
         }
@@ -351,7 +352,8 @@ impl Executor {
         let candidates = candidates(body, |_| None).into();
         let verdict = self.validate_candidates(id, header, candidates)?;
         if let Verdict::Mismatch(fault) = verdict {
-            // The body may be wrong, so it is not used again.
+            // A body from the journal has given this header before, so the fault is taken to be in a peer's body. That
+            // body is not used again.
             self.fetched_bodies.remove(&id);
             return Ok(Verdict::Mismatch(format!("{fault}, with the body that a peer has sent")));
         }

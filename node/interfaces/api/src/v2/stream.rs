@@ -46,7 +46,7 @@ const VALUES_MAX: usize = 64;
 /// The parameter that replaces the header `Last-Event-ID`.
 const LAST_EVENT_ID: &str = "lastEventId";
 
-/// Parameters of a query, besides `min_height`.
+/// The parameters that the error for an unknown one lists. [`unknown_parameter`] adds `min_height`.
 const PARAMETERS: &[&str] = &[
     "from",
     LAST_EVENT_ID,
@@ -193,8 +193,8 @@ fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
         }
         match name.as_str() {
             "from" => from = Some(parse_from(text)?),
-            // Replacements for `EventSource` cannot set the header. They add the parameter anew each
-            // time they reconnect, so the last one counts.
+            // Libraries that imitate a browser's `EventSource` cannot set the header. They add the parameter each time
+            // they connect, so the last one counts. It is empty while the client has received no event.
             LAST_EVENT_ID if text.is_empty() => {}
             LAST_EVENT_ID => after_last_event = Some(position_after_event(LAST_EVENT_ID, text)?),
             "asset_id" => {

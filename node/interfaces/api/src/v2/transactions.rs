@@ -103,6 +103,7 @@ async fn report_refused(
     refusal: RecordedRefusal,
     as_of: Height,
 ) -> Result<Report, ApiError> {
+    // Unlike a commit, a refusal was read from its block, so that block was not pruned.
     api.read_blocking(move |query| {
         let report = Report::refused(id, place, &refusal, as_of);
         let mark = mark_of(&query.body_of(place)?, &Outcome::Refused(refusal));

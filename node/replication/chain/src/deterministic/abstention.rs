@@ -22,7 +22,7 @@ use crate::{fatal::Fatal, journal::SignKind};
 pub struct PrecommittedBlock {
     /// Other validators may have decided this block.
     pub id: BlockId,
-    /// `None` if the executor no longer has the transactions.
+    /// `None` if the block is not among the executor's valid blocks, as after a restart until it is examined again.
     pub body: Option<Body>,
 }
 
@@ -105,7 +105,8 @@ impl<H: Host> Chain<H> {
                 blocks.insert(*block);
             }
         }
-        // A journal that lost its records still has its last signatures.
+        // `signing.precommits` lacks a precommit from before the start if the journal has dropped its record, or the
+        // record was damaged. The journal keeps the last signature of each kind apart from the records.
         if let Some(journal) = &self.signing.journal
             && let Some(last) = journal.last(SignKind::Precommit)
             && last.height == in_progress

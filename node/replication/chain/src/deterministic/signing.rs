@@ -177,8 +177,8 @@ impl<H: Host> Chain<H> {
         // Without a journal and a held key there is nothing to release, as after a duplicate was reported.
         let Some(journal) = &mut self.signing.journal else { return Ok(()) };
         let Some(held) = &mut self.signing.held_key else { return Ok(()) };
-        // `learn` returns true for a signature that the journal lacks. The journal then refuses to sign up to its
-        // height.
+        // `learn` returns true for a signature that the journal lacks. The journal then refuses to sign at that
+        // signature's height and below.
         let mut missing = None;
         for signature in seen {
             if journal.learn(signature)? {
@@ -186,8 +186,8 @@ impl<H: Host> Chain<H> {
             }
         }
         if let Some(OwnSignature { height, round, .. }) = missing {
-            // `held.signs_from` may be the higher one. An abstention for a recovery is also kept in a file of the
-            // server, which raises `Signer::signs_from` by it. A new or restored journal may lack that abstention.
+            // `held.signs_from` may be the higher one. It includes an abstention for a recovery, which the server also
+            // keeps in a file of its own, and which a new or restored journal may lack.
             let signs_from = journal.may_sign_from().max(held.signs_from);
             held.signs_from = signs_from;
             self.signing.has_waited = true;

@@ -42,8 +42,9 @@ impl ChainStatus {
         self.signing.then_some(self.precommitted)
     }
 
-    /// As [`Self::highest_precommit`], but at least the height in progress. It is this validator's answer to a request
-    /// for the height of the chain (`runtime/quorum_height.rs`).
+    /// This validator's answer to a request for the height of the chain (`runtime/quorum_height.rs`); `None` if it does
+    /// not vote. The answer must not be below [`Self::highest_precommit`]. During a round it is the height in progress,
+    /// even before a precommit. That is safe, because a higher answer only makes the asking node wait for that block.
     pub(crate) fn highest_vote(&self) -> Option<Height> {
         let precommitted = self.highest_precommit()?;
         let tip = self.tip.height;
