@@ -69,7 +69,8 @@ fn entry_bytes(entry: &Ordered) -> usize {
     entry.batch.transactions.iter().map(|transaction| transaction.len()).sum()
 }
 
-/// The entries of the log that are in no block yet.
+/// The entries of the log that are in no block yet. Every block is stored through this type, which then drops the
+/// block's entries.
 #[derive(Debug, Default)]
 pub(crate) struct LogPath {
     entries: VecDeque<CheckedEntry>,
@@ -78,9 +79,8 @@ pub(crate) struct LogPath {
 impl LogPath {
     /// Adds the next entries of the log. Entries that are already here or in a block are ignored.
     pub(crate) fn extend(&mut self, executor: &Executor, entries: Vec<CheckedEntry>) {
-        let decided = executor.tip().order;
         for entry in entries {
-            if entry.position > self.end(executor).max(decided) {
+            if entry.position > self.end(executor) {
                 self.entries.push_back(entry);
             }
         }

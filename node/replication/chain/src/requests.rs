@@ -8,10 +8,10 @@
 //! |---|---|
 //! | `BlocksFrom`, `Body` | as a request: it reads the ledger. As an answer: one timeout, because certificate and header prove the content |
 //! | `QuorumHeight` | what it gains by silence: the others answer as a quorum without it |
-//! | `Report` | its clock is one input of a median. It counts as voting although it is silent, until a block is overdue. A guest names the key that an election for itself must have |
-//! | `OwnSignature` | it withholds what it has seen. It cannot forge an answer, which the asker has signed |
+//! | `Report` | its clock is one input of a median. It counts as voting although it is silent, until a block is overdue. A guest chooses the consensus key that its own election must name |
+//! | `OwnSignature` | it withholds what it has seen. It cannot forge an answer, which needs the asker's signature |
 //! | `Consent` | it delays an upgrade, which needs every validator |
-//! | `CertifiedHeader` | it hides a fork that it knows of. Only a certificate of keys that count today stops a validator |
+//! | `CertifiedHeader` | it hides a fork that it knows of. A false fork stops a validator only if enough of the current validators have signed its certificate |
 //! | `Snapshot` | it delays a join: changes have certificates, and more than a third of the power confirms each chunk. Pruning counts its stored blocks only with those of more than a third |
 
 pub(crate) mod blocks;

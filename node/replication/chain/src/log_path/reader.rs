@@ -32,7 +32,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 /// The longest wait for a new entry or block. Usually a notification ends it earlier.
 const IDLE_WAIT: Duration = Duration::from_secs(1);
 
-/// Consecutive entries (a *slice*) that are being checked on another thread.
+/// The check of an [`UncheckedSlice`] on another thread.
 type RunningCheck = JoinHandle<Vec<CheckedEntry>>;
 
 /// The task that reads the log.
@@ -142,7 +142,7 @@ async fn finish_oldest(
     result
 }
 
-/// Entries that were read and are not being checked yet.
+/// Consecutive entries that were read and are not being checked yet. Their bounds need not be those of a block's slice.
 #[derive(Default)]
 struct UncheckedSlice {
     entries: Vec<Ordered>,

@@ -1,8 +1,11 @@
 //! Makes the batches of this validator from its mempool.
 //!
 //! A transaction leaves at once while no own batch waits for a block. Otherwise transactions are gathered
-//! for an eighth of the time that the last batch took to its block, so batches grow with the distance and
-//! with the load.
+//! for an eighth of the time that the last batch took to its block, so batches grow with the distance
+//! between the validators and with the traffic.
+//!
+//! The *load* of a batch is the room that it takes in a block: see [`Limits`]. Its *steps* are the work of checking it
+//! against the state: see [`cairn_ledger::work`].
 
 use std::{sync::Arc, time::Duration};
 
@@ -60,7 +63,7 @@ impl BatchSender {
                 () = self.undecided.wants_empty_batch.notified() => None,
             };
             let load = self.send(sequence, outgoing);
-            // Gathering makes small batches larger, so none follows a batch that is large already.
+            // Gathering serves to make small batches larger, so it is skipped after a large batch.
             let was_half_full = 2 * load >= limits.batch;
             if !was_half_full {
                 self.gather_transactions().await;
@@ -83,7 +86,8 @@ impl BatchSender {
         let candidates: Vec<_> = admitted.cloned().map(Candidate::Admitted).collect();
         let origin = Origin {
             validator: self.me,
-            // A validator that is behind must not make batches that have expired at its peers.
+            // A batch expires some blocks after this height. If a validator that is behind named its own tip, its
+            // batches could arrive expired. So the height that the peers report counts too.
             height: self.reports.height().max(self.tip.borrow().height),
             sequence,
             previous: self.undecided.state.lock().batches.last().map(|batch| batch.id),
