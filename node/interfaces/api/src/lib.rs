@@ -129,7 +129,7 @@ pub struct ApiSettings {
     /// How long a transaction with an unknown input waits until this validator has reached the
     /// quorum's height.
     pub input_timeout: Duration,
-    /// How long `mode=commit` and `wait=committed` wait for the decision.
+    /// How long `mode=commit` and `wait=committed` wait for the decision. API v1 also has a limit of its own.
     pub commit_timeout: Duration,
     /// How long such a request still waits for the decision while there is no quorum.
     pub outage_timeout: Duration,
@@ -230,7 +230,7 @@ pub struct Api {
     streams: Arc<Streams>,
     awaited: v1::AwaitedTransactions,
     certify_limit: v2::certify::CertifyLimit,
-    // The server sets the next three services after it has opened the API.
+    // The crate `cairn-server` sets the next three services after it has opened the API.
     certifier: OnceLock<Arc<dyn certified::Certify>>,
     erasures: OnceLock<v2::erasures::ErasureServices>,
     linker: OnceLock<Arc<cairn_links::Linker>>,
@@ -375,6 +375,7 @@ impl Api {
         let query = Arc::clone(&self.query);
         match tokio::task::spawn_blocking(move || read(&query)).await {
             Ok(result) => result,
+            // The read has panicked, or the runtime is stopping.
             Err(_) => Err(ApiError::Internal("a read was given up".to_owned())),
         }
     }

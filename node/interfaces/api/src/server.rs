@@ -177,7 +177,6 @@ pub async fn serve(
     }
     // New connections are refused from here on. `all_closed` closes only when this copy of `signals` is gone too.
     drop(listener);
-    drop(router);
     drop(signals);
     let draining = async {
         while connections.join_next().await.is_some() {}

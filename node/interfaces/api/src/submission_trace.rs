@@ -23,7 +23,8 @@ use crate::{
     error::ApiError,
 };
 
-/// The target of the two lines at level debug, so that they can be enabled separately.
+/// The target of the two lines at level debug, so that they can be enabled separately. It is not `cairn_node::…`,
+/// because users' log filters have this name from `docs/reference/logs.md`.
 const LOG_TARGET: &str = "cairn::requests";
 
 /// The log and the trace of a request that submits transactions, with the values of its head that `submit` needs.

@@ -64,8 +64,8 @@ fn class_at_creation(
     record: TransactionId,
     revision: Place,
 ) -> Result<Option<AssetClass>, StoreError> {
-    // The state has this version too, but reading it there reads the whole class. So the creation is read instead,
-    // while its block is in this node's own store.
+    // `class_reference` finds this version in the state, but reads the whole class for it. So the creation is read
+    // instead, unless its block is pruned or only in a backup.
     if let Some(creation) = query.committed_at(&record, revision.height)?
         && creation.height > query.dropped_to()
     {

@@ -62,10 +62,9 @@ impl StateReader {
         }
         let mut state = AssetState::default();
         self.add_frozen_ancestors(query, asset, as_of, &mut state)?;
-        let rules = match (&asset.class, asset.home) {
-            (_, Some(_)) => Arc::new(query.rules_of_asset(asset.id)?),
-            (Some(class), None) => self.class_rules(query, class)?,
-            (None, None) => Arc::default(),
+        let rules = match &asset.class {
+            Some(class) => self.class_rules(query, class)?,
+            None => Arc::default(),
         };
         state.decimals = rules.decimals;
         state.frozen_by = freeze_in_force(query, asset.id, asset.class.as_ref(), as_of)?;
@@ -165,6 +164,8 @@ impl StateReader {
         id: TransactionId,
         as_of: Height,
     ) -> Result<Ancestor, StoreError> {
+        // A parent always exists, because the split has retired shares of it. If its creation is pruned, this read
+        // fails with `StoreError::Pruned`. So the `else` is never reached.
         let Some(place) = creation_place(query, &id, as_of)? else {
             return Ok(Ancestor::default());
         };

@@ -17,11 +17,11 @@ pub(crate) struct WithDecimals<T> {
     pub(crate) decimals: Decimals,
 }
 
-/// Whether an answer may have fields that earlier releases lack. Validators must give the same bytes for a certified
-/// read, and before protocol 5 (`has_living_registers`) some of them may run such a release. `is_certified` is also
-/// set for a list with `source=state`, whose bytes must be the same on all nodes too.
-pub(crate) fn may_add_fields(api: &Api, is_certified: bool) -> bool {
-    !is_certified || api.query.history().rules().has_living_registers()
+/// Whether an answer may have fields that earlier releases lack. All nodes must give the same bytes for a certified
+/// read and for a list with `source=state`. Before protocol 5 (`has_living_registers`), some nodes may run such a
+/// release.
+pub(crate) fn may_add_fields(api: &Api, needs_same_bytes: bool) -> bool {
+    !needs_same_bytes || api.query.history().rules().has_living_registers()
 }
 
 /// Adds the decimal places of its asset to each item. An item for which `asset_of` returns `None` gets none.

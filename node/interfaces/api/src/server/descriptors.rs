@@ -59,7 +59,7 @@ mod tests {
             (16_384, 20_000,     16_384, "a limit that is wide enough"),
             (16_384, 10_000,      8_976, "a narrow one"),
             (16_384,  1_024,        768, "very few"),
-            (    10,      0,          1, "none: accepting says so itself"),
+            (    10,      0,          1, "none: one is still allowed, so that `accept` fails and warns"),
         ];
         for (wanted, descriptors, possible, why) in table {
             assert_eq!(possible_connections(wanted, descriptors), possible, "{why}");

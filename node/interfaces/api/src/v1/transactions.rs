@@ -35,7 +35,7 @@ use crate::{
 /// transaction gets a specific message.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 
-/// How long `mode=commit` waits, as in BigchainDB. Its drivers wait for 20 s.
+/// The longest wait of `mode=commit`, as in BigchainDB. It must end before BigchainDB's drivers give up, after 20 s.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `POST /api/v1/transactions`: the response is 202 with the request's body.

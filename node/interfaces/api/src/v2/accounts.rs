@@ -172,7 +172,8 @@ struct StatementPage {
 
 /// An account statement
 ///
-/// The net effect of each transaction of a period on the balances of a key. Change is not a movement.
+/// The net effect of each transaction of a period on the balances of a key. Shares that the key pays back to
+/// itself, as change, do not count.
 #[utoipa::path(
     get,
     path = "/api/v2/accounts/{key}/statement",
