@@ -56,7 +56,7 @@ impl<H: Host> Chain<H> {
             }
             Effect::Evidence(evidence) => self.store_evidence(&evidence),
             Effect::Alarm(alarm) => {
-                tracing::error!(target: LOG_TARGET, alarm, "what must not be was seen");
+                tracing::error!(target: LOG_TARGET, alarm, "a safety invariant is violated");
             }
             Effect::Halt(reason) => return Err(Fatal::Safety(reason)),
         }

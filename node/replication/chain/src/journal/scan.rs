@@ -124,7 +124,7 @@ fn read_newest_slot(
         }
         (Some(first), _) => Ok((first, SlotPage::First)),
         (None, Some(second)) => Ok((second, SlotPage::Second)),
-        (None, None) => Err(JournalError::Corrupt { what: "both slots" }),
+        (None, None) => Err(JournalError::Corrupt { what: "each of the two slots" }),
     }
 }
 

@@ -30,7 +30,7 @@ const CREDIT_MAX: u64 = 8;
 /// Why a block from a peer is not accepted as the next one.
 #[derive(Debug, thiserror::Error)]
 enum BlockError {
-    #[error("it is of round {0}, at most {ROUND_MAX} is read")]
+    #[error("its round {0} exceeds the limit of {ROUND_MAX}")]
     Round(u32),
     #[error(transparent)]
     Undecided(#[from] ChainFault),

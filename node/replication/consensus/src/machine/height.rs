@@ -225,7 +225,7 @@ impl Machine {
         };
         // The machine has no clock. With the header's own time as the present, only the parent's time limits it.
         if let Err(fault) = follows(&self.tip, &header, header.time_ms) {
-            let alarm = format!("the block cut here for height {height} is not valid: {fault}");
+            let alarm = format!("the block built here for height {height} is not valid: {fault}");
             effects.push(Effect::Alarm(alarm));
             return;
         }

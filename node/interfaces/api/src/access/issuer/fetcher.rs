@@ -34,7 +34,7 @@ impl KeyFetcher {
             .name("issuer-keys".to_owned())
             .spawn(move || sender.send(fetcher.fetch_blocking()))
             .map_err(|error| error.to_string())?;
-        receiver.await.map_err(|_| "the thread that asks has ended".to_owned())?
+        receiver.await.map_err(|_| "the thread that fetches the keys has panicked".to_owned())?
     }
 
     fn fetch_blocking(&self) -> Result<KeySet, String> {
