@@ -62,9 +62,11 @@ impl StateReader {
         }
         let mut state = AssetState::default();
         self.add_frozen_ancestors(query, asset, as_of, &mut state)?;
-        let rules = match &asset.class {
-            Some(class) => self.class_rules(query, class)?,
-            None => Arc::default(),
+        // A voucher has no CREATE on this shard. The registry has recorded its class at its first arrival.
+        let rules = match (&asset.class, asset.home) {
+            (_, Some(_)) => Arc::new(query.rules_of_asset(asset.id)?),
+            (Some(class), None) => self.class_rules(query, class)?,
+            (None, None) => Arc::default(),
         };
         state.decimals = rules.decimals;
         state.frozen_by = freeze_in_force(query, asset.id, asset.class.as_ref(), as_of)?;
