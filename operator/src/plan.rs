@@ -160,8 +160,8 @@ pub fn plan(cluster: &BlockchainCluster, checked: &Checked, observed: &Observed)
     applies.extend(validators::apply_stateful_sets(&input));
     applies.sort_by_key(writes::apply_order);
 
-    // The genesis comes first. The claims get a label with its chain id, and `check` takes such a label without a
-    // published genesis for a chain whose genesis is lost.
+    // The genesis is published before the claims get a label with its chain id. If `check` found such a label and no
+    // genesis, it would conclude that the genesis is lost.
     let mut steps = Vec::from_iter(founding::publish_genesis(&input));
     steps.extend(applies);
     steps.extend(endpoints::label_pods(&input));

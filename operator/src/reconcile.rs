@@ -55,9 +55,9 @@ pub async fn reconcile(
     let wrote = !applied.done.is_empty();
     match applied.failed {
         Some(error) => {
-            // `progress` resets the backoff. The other steps go on if one object cannot be written, so an update must
-            // not slow down because of that object. Only `ApplyError::Transient`, which always ends the pass, slows it
-            // down.
+            // The error's field `progress` resets the backoff. An object that cannot be written does not stop the other
+            // steps, so it must not slow down an update either. `ApplyError::Transient` does stop them, so after it
+            // the backoff grows unless something was written.
             let is_updating =
                 plan.operation.is_some() && !matches!(error, ApplyError::Transient { .. });
             Err(ReconcileError::Apply { error, progress: wrote || is_updating })

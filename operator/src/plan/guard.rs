@@ -51,7 +51,8 @@ pub(super) fn check_stop(input: &PlanInput<'_>, target: &str) -> Result<(), Expl
     check_turn(input, power, target)
 }
 
-/// Whether the others have no quorum while the target restarts, even if all vote that can.
+/// Whether the others have no quorum while the target restarts, even after all the votes that the update waits for
+/// are back. It does not wait for validators that have lost their keys, or whose votes are [waived](is_vote_waived).
 pub(super) fn pauses_writes(input: &PlanInput<'_>, target: &str) -> bool {
     let Some(power) = &input.checked.power else { return false };
     let waived_power: u64 = absent_remote_validators(input, power, target)

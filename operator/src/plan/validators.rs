@@ -97,8 +97,8 @@ pub(super) fn restart_for_new_keys(input: &PlanInput<'_>) -> Vec<PlanStep> {
     steps
 }
 
-/// Annotates the pods that may have an old copy of the ConfigMap with the members that the spec wants. Without the
-/// annotation, their kubelets would update the mounted files only after a minute or two.
+/// A ConfigMap lists the members that the spec wants. This annotates the pods that may still mount an old copy of it.
+/// Without the annotation, their kubelets would update the mounted files only after a minute or two.
 pub(super) fn announce_members(input: &PlanInput<'_>) -> Vec<PlanStep> {
     let name = input.checked.name.desired_members();
     let Some(desired) = input.supporting_objects.iter().find(|manifest| manifest.name == name)

@@ -146,7 +146,7 @@ fn retry_action(error: &Error) -> RetryAction {
         // live.
         Error::ResolveLockError(_) | Error::TxnNotFound(_) => RetryAction::Soon,
         Error::NoCurrentRegions | Error::RegionNotFoundInResponse { .. } => RetryAction::Later,
-        // The region cache may be stale; only a new client has an empty one.
+        // The client's connections may be broken, or its region cache stale. Only a new client has an empty cache.
         Error::EntryNotFoundInRegionCache
         | Error::RegionForKeyNotFound { .. }
         | Error::RegionForRangeNotFound { .. }

@@ -1,4 +1,4 @@
-//! A client for TiKV with time limits, retries and a definite result for every call.
+//! A client for TiKV with time limits and retries.
 //!
 //! It wraps `tikv-client` 0.4, whose calls have no time limits, which can keep using stale region
 //! leaders, and which panics when an active transaction is dropped. Here every call ends within a

@@ -81,7 +81,7 @@ impl Client {
         if let Some(cached) = self.shared.boundaries.get(range) {
             return Ok(cached);
         }
-        // `tikv-client` does not offer this request, so its client stays unused.
+        // The closure ignores the `TransactionClient` that it is given, because only `Pd` offers this request.
         call.retry_at_pd(|_| {
             let shared = Arc::clone(&self.shared);
             let range = range.clone();

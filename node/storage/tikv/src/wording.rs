@@ -56,6 +56,7 @@ fn describe_region_error(error: &ProtoRegionError) -> String {
     if let Some(not_leader) = &error.not_leader {
         format!("region {} is electing a leader", not_leader.region_id)
     } else if let Some(full) = &error.disk_full {
+        // A store keeps `storage.reserve-space` free, so it refuses writes while its disk still has that much room.
         let stores: Vec<_> = full.store_id.iter().map(u64::to_string).collect();
         format!("the disk is full at store {}, apart from storage.reserve-space", stores.join(", "))
     } else if let Some(busy) = &error.server_is_busy {
