@@ -210,7 +210,8 @@ fn check_covered(ReadFile { claim, confirmations, .. }: &ReadFile) -> Result<(),
     Ok(())
 }
 
-/// The member `next_cursor` of the result. An object without that member is no page, or the last one, and gives `None`.
+/// The member `next_cursor` of the result, which is a JSON object on every route that can be certified. An object
+/// without that member is no page, or the last one, and gives `None`.
 fn read_next_cursor(claim: &ReadClaim) -> Result<Option<String>, VerifyError> {
     #[derive(serde::Deserialize)]
     struct Page {

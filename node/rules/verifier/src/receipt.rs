@@ -15,7 +15,7 @@ const FORMATS: std::ops::RangeInclusive<u16> = 1..=3;
 /// Maximum size of a transaction, in bytes.
 const TRANSACTION_BYTES_MAX: usize = 64 * 1024;
 /// Maximum size of a transaction without its data. That can be two bytes longer than the whole transaction, if `null`
-/// takes the place of an `asset.data` of `{}`.
+/// takes the place of an `asset.data` of `{}`. Metadata adds nothing, because the ledger refuses `{}` there.
 const REST_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + 2;
 /// Maximum length of the text of a refusal, in bytes.
 const REFUSAL_BYTES_MAX: usize = 512;

@@ -12,7 +12,7 @@ const TAG: &[u8] = b"cairn/recoveries/1";
 const FIELD: &str = "trust.recoveries";
 
 /// Returns the recoveries up to `header`, oldest first. `change_headers` are the headers of the changes before it.
-/// Errors have the name of the `file`, and of its member `list` with those changes.
+/// `file` and `list` form the path of those changes in errors, such as `receipt.changes` or `read.blocks`.
 ///
 /// # Errors
 /// When the recoveries are not exactly those that the trust file names up to that height.

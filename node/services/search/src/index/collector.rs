@@ -92,7 +92,8 @@ struct SegmentRangeCheck {
     bounds: NumberBounds,
 }
 
-/// Documents, and their values from the columns. Each list of values is empty or has one entry for each document.
+/// Documents, and buffers for their values. [`read_column`] fills a buffer with one entry for each document. The range
+/// checks borrow `numbers`, before it is filled with the sort keys.
 #[derive(Default)]
 struct Batch {
     documents: Vec<DocId>,

@@ -106,7 +106,7 @@ pub(super) struct Feed {
     failures: u32,
     /// Why the index must be rebuilt although the checksums of its files match.
     rebuild_because: Option<String>,
-    /// The errors that were logged since the last recovery. Each is logged once.
+    /// The errors that were logged since the last commit of a searchable index. Each is logged once.
     logged_errors: HashSet<String>,
     assets: AssetCache,
     /// The last block of the last commit.

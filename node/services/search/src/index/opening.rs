@@ -75,6 +75,7 @@ impl OpenIndex {
             check_file(directory.join(file), open_uncached, should_continue)?;
         }
         let UncheckedIndex { index, watermark, .. } = unchecked;
+        // The list of columns is invalid if it is damaged, or has more columns than this version allows.
         let Some(columns) = Columns::decode(&watermark.columns) else {
             return Err(unusable(directory, "it has other columns"));
         };
@@ -121,6 +122,7 @@ impl UncheckedIndex {
         }
         let metas = index.load_metas().map_err(|error| unusable(directory, error))?;
         let chain = store.tip().chain;
+        // tantivy stores a text with each commit, the payload. Here that is the watermark, or "mark" in the message.
         let watermark = match &metas.payload {
             Some(payload) => Watermark::decode(payload)
                 .ok_or_else(|| unusable(directory, "its mark is damaged"))?,

@@ -137,8 +137,8 @@ impl Feed {
                 if self.has_uncommitted(open) {
                     self.commit(open, writer)?;
                 }
-                // The other transient errors are the store's. `stalled_because` shows an unreachable store, and the
-                // validator fetches a damaged block from its peers.
+                // The store's transient errors need no log message here: `stalled_because` shows an unreachable store,
+                // and the validator fetches a damaged block from its peers.
                 if matches!(error, FeedError::LowDiskSpace) {
                     self.log_once(&error);
                 }
@@ -149,8 +149,8 @@ impl Feed {
         Ok(())
     }
 
-    /// A store that has joined from a snapshot of the ledger's state fetches the earlier blocks afterwards. This makes
-    /// searches fail until the index has those blocks, because an answer would lack most of the ledger.
+    /// Makes searches fail while the index lacks the blocks up to the store's snapshot of the ledger's state. A store
+    /// that has joined from such a snapshot fetches them afterwards, and an answer would lack most of the ledger.
     fn withdraw_until_backfilled(&mut self, indexed: Height) {
         if let Some(store_snapshot) = self.store.snapshot_height()
             && store_snapshot > self.searchable_from.max(indexed)

@@ -94,8 +94,8 @@ impl PurgeRequests {
         self.current.lock().as_ref().is_some_and(|purge| purge.stage != PurgeStage::Done)
     }
 
-    /// Does nothing if a later request has replaced the purge. That request needs all steps from the start even if its
-    /// places are equal, so the sets are compared by their addresses.
+    /// Does nothing if the purge was replaced during the step. A request for other places may have replaced it, and
+    /// then one for the same places again, which needs all steps from the start. So the sets are compared by address.
     fn set_stage(&self, places: &PlaceSet, stage: PurgeStage) {
         if let Some(purge) = &mut *self.current.lock()
             && Arc::ptr_eq(&purge.places.packed, &places.packed)
@@ -147,6 +147,7 @@ impl Feed {
             }
             Err(error) => return Err(error),
         };
+        // An earlier attempt may have replaced the documents, and ended before their old files were removed.
         if stale.packed.is_empty() {
             return self.check_merges(open, writer);
         }
