@@ -10,8 +10,9 @@ use crate::{VerifyError, header::Header, json::Field};
 
 /// Domain tag of the binary record.
 const TAG: &[u8] = b"cairn/genesis/1";
-/// The versions of the file and of the binary record. The format is the protocol with which the chain begins. A chain
-/// that begins with protocol 5 or later has format 3, so that released verifiers can read its genesis.
+/// The versions of the file and of the binary record. Up to protocol 4, the format is the protocol with which the chain
+/// begins. A later protocol has format 3, so that released verifiers can read the genesis, and is named in the salt.
+/// A verifier need not read the protocol there, because receipts are the same since protocol 3.
 const FORMATS: std::ops::RangeInclusive<u16> = 1..=4;
 /// Maximum length of a name, in bytes.
 const NAME_BYTES_MAX: usize = 63;

@@ -86,7 +86,7 @@ pub fn assert_scanner_agrees(bytes: &[u8]) {
     }
 }
 
-/// Parses a transaction, and allows only the terms of `protocol`.
+/// Parses a transaction, and allows only the terms of `protocol`, which is 3 or later.
 pub(super) fn parse_without_scanner(
     bytes: &[u8],
     strictness: Strictness,
@@ -216,7 +216,7 @@ fn check_content(
     if let Some(data) = free_form::asset_data(value) {
         parsed.may_govern = data.get("consensus_key").is_some() || data.get("consents").is_some();
     }
-    // Only protocol 1 restricts `language`. The parser does not know the chain's protocol, so the rules refuse later.
+    // Only protocol 1 restricts `language`. `protocol` is never below 3, so `refusal_in_protocol_1` refuses it later.
     parsed.needs_protocol_2 = free_form::check_languages(value).is_err();
     if let Some(member) = reserved_member {
         parsed.is_salted = reserved::has_salt(member)?;

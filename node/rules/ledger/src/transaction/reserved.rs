@@ -171,8 +171,9 @@ impl Reserved {
         }
         reserved.figures = kept.figures;
         reserved.member_hash = kept.member_hash;
-        // The entries must have the order that the parser gives them, because clients compare the two lists. The parser
-        // adds the entry of the body hash last in a CREATE, and through `add_entries` in any other transaction.
+        // The entries must have the order that the parser gives them: to confirm an erased form, a client compares its
+        // entries with those of another validator's copy, which may still have the data. The parser adds the entry of
+        // the body hash last in a CREATE, and through `add_entries` in any other transaction.
         let is_create = transaction.operation == Operation::Create;
         if !is_create {
             reserved.body_hash = kept.body_hash;

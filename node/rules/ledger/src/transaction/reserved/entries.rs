@@ -108,8 +108,8 @@ impl Reserved {
         }
     }
 
-    /// The value at [`registry::detail_key`], which the rule of a class on erasure needs: the class of a statement, or
-    /// the number of shares of an asset unless that is 1.
+    /// The value at [`registry::detail_key`]. For a statement it is the key of its class, which says who may erase it.
+    /// For an asset it is the number of shares, unless that is 1: owners may erase only if they have all shares.
     fn detail_value(&self, transaction: &Parsed) -> Option<TransactionId> {
         let class_keys = self.class_keys?;
         if self.terms.issue.is_some() {

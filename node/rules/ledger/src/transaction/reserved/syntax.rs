@@ -1,4 +1,4 @@
-//! Reads each member of `metadata.$cairn`, without regard to the others.
+//! Reads the members of `metadata.$cairn`, and checks the form of each.
 //!
 //! The members are the transaction's [`Terms`], where each is explained. `combination` checks that they fit each other.
 //! A [`Field`] is a JSON value with its path, which a refusal names.
