@@ -95,7 +95,8 @@ impl Selection {
         }
     }
 
-    /// Makes filter and order compare the strings of a field as numbers, if the data has `"format": "decimal"` there.
+    /// Makes filter and order compare the strings of a field as numbers, if the schema of `class` has
+    /// `"format": "decimal"` for that field.
     pub fn compare_decimals(&mut self, class: &Class) {
         if let Some(filter) = &mut self.filter {
             filter.condition.compare_decimals(class);

@@ -209,6 +209,9 @@ impl PathNode {
     /// Ends the current document at this path, and updates `column`. The document's first value is its sort key, so the
     /// document gets the irregular term unless a column shows that value first. A regular document whose values are all
     /// decimal strings gets the decimal term.
+    ///
+    /// A document with neither a number nor a string here gets neither term. It has no sort key and is in no range,
+    /// like a document without the path.
     fn finish(&mut self, columns: &mut Columns, add_term: &mut impl FnMut(TermHash)) {
         let kinds = std::mem::take(&mut self.kinds);
         if !kinds.has_sortable() {

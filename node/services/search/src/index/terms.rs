@@ -91,13 +91,14 @@ pub(super) fn label_term(label: &Label) -> Option<TermHash> {
     })
 }
 
-/// The term of documents that have a value at a path.
+/// The term of documents that have a value other than `null` at a path.
 pub(super) fn exists_term(path: &PathHash) -> TermHash {
     hash(b'x', &[path])
 }
 
-/// The term of documents that the column of a path does not describe: the path had no column when the document was
-/// added, the document has both numbers and strings there, or its first value there is of another type.
+/// The term of documents that have numbers or strings at a path, and that the path's column does not describe: the path
+/// had no column when the document was added, the document has both numbers and strings there, or its first value there
+/// is of another type.
 pub(super) fn irregular_term(path: &PathHash) -> TermHash {
     hash(b'o', &[path])
 }

@@ -21,8 +21,9 @@ pub(super) struct Watermark {
     /// Number of documents. It detects damage of the list of files, which has no checksum.
     #[serde(default)]
     pub(super) documents: Option<u64>,
-    /// CRC-32 of the watermark without this field. Only the encoded text has it; in memory it is `None`. Like
-    /// `documents`, it is missing in watermarks of earlier versions.
+    /// CRC-32 of the watermark without this field. Only the encoded text has it; in memory it is `None`. This field
+    /// and `documents` are missing only in old layouts. Their watermarks still decode, so that such an index is
+    /// reported as being of another layout, and not as damaged.
     #[serde(default)]
     checksum: Option<u32>,
 }

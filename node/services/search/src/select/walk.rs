@@ -34,8 +34,8 @@ const LISTED_MAX: usize = if cfg!(test) { 400 } else { 100_000 };
 const SHORT_LIST: usize = if cfg!(test) { 4 } else { 1000 };
 
 impl RowReader<'_> {
-    /// Rows in the order of the chain, at least one more than the page needs. If there may be
-    /// others, but finding them takes long, `ended_at` is the position that was reached.
+    /// The rows of the page, and at least one more if another page follows. If finding so many takes too long, there
+    /// are fewer, and `ended_at` is the position that was reached.
     pub(super) fn walk_outputs(&mut self) -> Result<Vec<PositionedRow>, StoreError> {
         let selection = self.selection;
         if let Some(list) = selection.unspent_list() {
