@@ -379,7 +379,7 @@ pub trait Snapshots {
     /// header after `last`. From protocol 4 on, the [`BlockTree`] must have `last`. Nothing may be committed meanwhile.
     ///
     /// # Errors
-    /// [`StoreError::Foreign`] when the snapshot was not taken, and the store is as before. After any
+    /// [`StoreError::Foreign`] when the store rejects the snapshot, and stays as before. After any
     /// other error it must be opened again.
     fn install(
         &self,

@@ -160,8 +160,8 @@ impl Call {
         Ok(call)
     }
 
-    /// A call that needs no permits, because it checks whether TiKV is back while other calls hold
-    /// them.
+    /// A call that has no permits. [`Call::begin`] adds them. A probe goes without, because it checks whether TiKV is
+    /// back while other calls hold all permits.
     pub(crate) fn without_permits(shared: &Arc<Shared>, kind: CallKind) -> Self {
         let started = Instant::now();
         Self {

@@ -64,8 +64,8 @@ pub(crate) enum CommitProof {
     /// All written values.
     AllValues(Vec<Write>),
     /// Only the last key of a transaction with sorted rows. `tikv-client` sends the keys region by region, and stops at
-    /// a region that PD cannot name, so the last key is among the unsent keys. One case goes unnoticed: the transaction
-    /// spans two regions, and the first region splits while PD is unreachable.
+    /// a region that PD cannot name. So if any key is unsent, the last key is too. One case goes unnoticed: the
+    /// transaction spans two regions, and the first region splits while PD is unreachable.
     LastKey(Vec<u8>),
 }
 

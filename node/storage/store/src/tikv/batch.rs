@@ -20,7 +20,8 @@ use super::{
 };
 use crate::StoreError;
 
-/// The size up to which a block is small. It then has one piece, unless its refusals are unusually long.
+/// The size up to which a block is small, by [`TransactionEnds::bytes`]. That size omits the outcomes, for which the
+/// other half of the piece is left. So a small block has one piece, unless its refusals are unusually long.
 const SMALL_BLOCK_BYTES_MAX: u64 = PIECE_BYTES as u64 / 2;
 const BATCH_BLOCKS_MAX: u64 = 256;
 const BATCH_BYTES_MAX: u64 = 1024 * 1024;

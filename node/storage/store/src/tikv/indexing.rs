@@ -188,14 +188,14 @@ fn convert_or_remove_earlier_index(
         };
         tree.convert(last_block, limits, pruned_to)
     };
-    // A conversion replaces the earlier index. So the reason is used only if that index is still there below, which
-    // after `Ok` means that `convert` has returned early.
     let why_unconverted = match catch_panics(index_directory, convert) {
+        // `convert` has either converted the index or returned early. Only the second case uses this reason.
         Ok(()) => "it is of another block".to_owned(),
         Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
         Err(error) => return Err(error),
     };
-    if !is_earlier_index(index_directory)? {
+    let is_converted = !is_earlier_index(index_directory)?;
+    if is_converted {
         return Ok(());
     }
     if pruned_to > Height(0) {

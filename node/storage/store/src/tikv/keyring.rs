@@ -40,9 +40,9 @@ pub(super) const ENCRYPTED: u8 = 0xFF;
 /// The letter of the family and the height, with which each key of a block begins.
 const KEY_PREFIX_BYTES: usize = 1 + 8;
 
-/// Follows the height in the keys of a rewritten block, before the id of its version. A key of the first version has at
-/// most a number there, of which the certificate's is the greatest and equals these bytes. So the longer keys of later
-/// versions sort behind the first version.
+/// Follows the height in the keys of a rewritten block, before the id of its version. These bytes equal
+/// [`blocks::CERTIFICATE`], with which the greatest key of the first version ends. So the keys of later versions, which
+/// go on with an id, sort behind all keys of the first version.
 const LATER_VERSION: [u8; 2] = [0xFF; 2];
 
 /// A new key for a block.
@@ -256,7 +256,8 @@ pub(super) fn is_committed_in_clear(header: &Header) -> bool {
     header.federation.as_ref().is_none_or(|link| link.lineage.is_none())
 }
 
-/// Translates between the rows of a block and what TiKV has of them.
+/// A block under one encryption key. It translates between the block's plain rows, as [`super::families::block_rows`]
+/// makes them, and their stored form: with the version in each key, and with encrypted pieces.
 #[derive(Clone, Copy)]
 pub(super) struct BlockVersion(pub(super) TreeKey);
 

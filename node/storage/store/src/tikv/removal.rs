@@ -66,9 +66,9 @@ impl TikvStore {
                 }
                 Err(error) => return Err(error),
             };
-            // A block with marks that still has its first key was committed in erased form, as a peer's copy. After a
-            // rollback, that key may also have encrypted the whole block, so it is replaced although the block does
-            // not change.
+            // A block with marks that still has its first key was committed in erased form, as a peer's copy. Before a
+            // rollback, the same key may have encrypted the block with the erased data still in it. So the key is
+            // replaced although the block does not change.
             let needs_new_key =
                 stored.marks().next().is_some() && self.tikv.keyring.version(height)?.is_first();
             if let Some(edited) = apply_edit(&stored, edit)? {

@@ -1,7 +1,8 @@
 //! Adds up the sizes of the kept blocks, before compression, for pruning by size.
 //!
-//! TiKV has the size of each block. Memory has only a sum for each *group* of [`GROUP_BLOCKS`] heights. Blocks that are
-//! *absent*, because they precede a snapshot and no peer has supplied them yet, count as 0 bytes.
+//! TiKV has the size of each block. Memory has a sum for each *group* of [`GROUP_BLOCKS`] heights, and the single sizes
+//! of only a few groups. Blocks that are *absent*, because they precede a snapshot and no peer has supplied them yet,
+//! count as 0 bytes.
 
 use std::{collections::BTreeMap, ops::Range};
 

@@ -30,7 +30,8 @@ pub(super) fn part_of(height: u64) -> u64 {
 
 pub(super) struct Parts {
     directory: PathBuf,
-    /// The most recently used part is the last. It stays locked while a file is read, so that no replaced key returns.
+    /// The most recently used part is the last. [`Parts::key`] holds this lock while it reads a file. Otherwise it
+    /// could cache the old keys of a part just after [`Parts::write`] has dropped them from the cache.
     cached: Mutex<VecDeque<CachedPart>>,
 }
 

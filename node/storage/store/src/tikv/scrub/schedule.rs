@@ -56,7 +56,8 @@ impl Scrub {
             needs_urgent_pass |= match self.signals.wait_to_scrub(pause) {
                 Wakeup::Ending => return,
                 Wakeup::Damage => true,
-                // A note makes the next pass urgent, but does not restart a pass that has begun.
+                // A note that appears while this thread runs makes the next pass urgent, but does not restart a pass
+                // that has begun. A new note that the thread finds at its start does restart a resumed pass.
                 Wakeup::Due => pass.is_none() && self.has_new_note(),
             };
             if needs_urgent_pass {
