@@ -2,7 +2,7 @@
 
 use cairn_ledger::ids::Height;
 
-/// Why a call failed. Requests of clients are never the reason.
+/// Why a call to a store failed. No variant means that a client's request is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// There is no space left to write to.

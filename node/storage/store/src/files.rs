@@ -159,7 +159,7 @@ pub(super) fn set_aside(path: &Path) -> Result<PathBuf, StoreError> {
 #[derive(Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// During a change of the store, the old and the new store share it.
+    /// While a node [changes](crate::change) from one kind of store to the other, both stores share this tree.
     pub(super) block_tree: Arc<BlockTree>,
     /// The backup that has the pruned blocks, from which a lost index is rebuilt.
     pub(super) backup: Option<BackupBlocks>,

@@ -28,7 +28,7 @@ impl CheckedTo {
         [self.salt, self.row_bytes, self.run, self.pages].map(u64::to_be_bytes).concat()
     }
 
-    /// Bytes of another length give the beginning.
+    /// Reads the bytes of [`Self::encode`]. Unless they have four whole numbers, the check begins anew.
     pub(crate) fn decode(bytes: &[u8]) -> Self {
         let Ok(numbers) = <[[u8; 8]; 4]>::try_from(bytes.as_chunks().0) else {
             return Self::default();

@@ -73,6 +73,7 @@ impl Index {
                 }
             }
         }
+        // A range without entries was not compared with the limit above, and its chunk still has the two counts.
         Ok(if rows.bytes() <= bytes_max { Some(rows.encode()) } else { None })
     }
 }

@@ -13,8 +13,10 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::StoreError;
 
-/// What the key of an entry stands for. The order matters: a run's file has its sections in it, and a memtable has hash
-/// tables for the first three families, which must be those with [point lookups](Self::has_point_lookups).
+/// What the key of an entry stands for.
+///
+/// The order of the variants matters. A run's file stores the families in this order. And a memtable has hash tables
+/// for the first three, which must be those with [point lookups](Self::has_point_lookups).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Family {
     /// The id of a committed transaction.

@@ -256,11 +256,12 @@ impl Indexer {
         Ok(())
     }
 
-    /// See [`crate::StoreWriter::set_past`]. The state is saved at once, because a store that prunes could not compute
-    /// the past during a replay.
+    /// See [`crate::StoreWriter::set_past`]. The index saves the state at once: the embedded store starts from the
+    /// state in its index, and could not compute the past during a replay if blocks are pruned. The store in TiKV
+    /// starts from the state in its stored tip instead, which this does not change.
     pub(crate) fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
         let head = &mut *self.head.write();
-        // The hash has its past already.
+        // Only a hash with a past has the tree over the blocks.
         if head.state.blocks().is_some() {
             return Ok(());
         }

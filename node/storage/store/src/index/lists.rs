@@ -1,5 +1,5 @@
 //! Reads the transactions of an asset and the outputs of an owner. A list may be long, so commits go on while it is
-//! read. Each entry names its block, and those of later blocks are ignored.
+//! read. Each entry names its block, so a read ignores the blocks that were committed after it began.
 
 use std::{
     iter::{self, Peekable},

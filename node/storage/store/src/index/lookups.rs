@@ -248,6 +248,7 @@ impl Lookup<'_> {
 
     /// `None` if the index has not read the block.
     fn block(&self, height: Height) -> Result<Option<BlockBytes>, StoreError> {
+        // A block is added only once, so it has at most one entry.
         let Some(entry) = self.entries(Family::Blocks, height.0)?.pop() else { return Ok(None) };
         let Row::Block { length, .. } = self.row(Family::Blocks, height.0, entry.row)? else {
             unreachable!("no other row has such a key");

@@ -118,19 +118,19 @@ impl Segments<'_> {
         pruned_to: Height,
         mut place: impl FnMut(Height, Span),
     ) -> Result<(), StoreError> {
-        // `heights` has the blocks that are still searched for, which ends at an intact record. `unplaced` has those
-        // without any record so far: a damaged record is a block's place until an intact one is found.
-        let LostPlaces { mut heights, near } = lost;
-        let mut unplaced = heights.clone();
-        heights.remove_all(Height(0)..pruned_to.next());
+        // A block is `wanted` until an intact record of it is found, and `unplaced` until any record is found. A
+        // damaged record serves as its place meanwhile.
+        let LostPlaces { heights: mut wanted, near } = lost;
+        let mut unplaced = wanted.clone();
+        wanted.remove_all(Height(0)..pruned_to.next());
         let files = segment_lengths(self.directory)?.into_iter();
         let (earlier, later): (Vec<_>, Vec<_>) = files.partition(|(segment, _)| *segment < near);
         for (segment, length) in later.into_iter().chain(earlier) {
-            if heights.count() == 0 {
+            if wanted.count() == 0 {
                 break;
             }
             for (height, span) in self.walk(segment, length)? {
-                if !heights.contains(height) {
+                if !wanted.contains(height) {
                     continue;
                 }
                 let is_intact = self.is_intact(height, span)?;
@@ -138,7 +138,7 @@ impl Segments<'_> {
                     place(height, span);
                 }
                 if is_intact {
-                    heights.remove(height);
+                    wanted.remove(height);
                 }
             }
         }
@@ -228,7 +228,7 @@ impl Segments<'_> {
             let mut span = Span { segment, ..Span::default() };
             while span.offset() + SECTOR as u64 <= length {
                 let header = self.framing.header(&read_padded(&file, span.offset(), SECTOR)?);
-                // A sector that begins no record is skipped by itself.
+                // If no record begins here, the walk continues at the next sector.
                 span.sectors = 1;
                 if let Some(header) = header {
                     span.sectors = header.sectors().try_into().unwrap_or(1);

@@ -33,7 +33,8 @@ impl Usage {
 
 impl Log {
     /// The usage of each segment that has a file. Files after the end of the log count only while their numbers are
-    /// consecutive. To compact a stray file with a higher number, the log would first create all segments before it.
+    /// consecutive. A stray file after a gap is left out so that no caller compacts it: a compaction moves the end of
+    /// the log past its segment, which would create all the segments in the gap.
     pub(in crate::embedded) fn usage(&self) -> Result<BTreeMap<u32, Usage>, StoreError> {
         let lengths = segment_lengths(&self.directory)?;
         let mut last = self.last_segment();

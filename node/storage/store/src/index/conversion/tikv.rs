@@ -1,6 +1,7 @@
 //! Reads the earlier index of the store in TiKV. Only the following kinds of rows are read: the new index computes the
 //! lists of owners and assets from the rows of the transactions. `t` is a committed transaction, `s` a spender, and `r`
-//! a refused transaction.
+//! a refused transaction. "born" names the layout and the store, "reach" the last block that the index has, and "base"
+//! the snapshot with which it began.
 //!
 //! ```text
 //! "born"  → 3 ‖ label                      t ‖ id → height ‖ index ‖ (0 | 1 ‖ asset) ‖ outputs
@@ -109,7 +110,7 @@ impl<'a> TikvTree<'a> {
         }
         // The tree does not have its rows by block, so all blocks count as unread. The lists lack only those up to
         // `snapshot`.
-        let unread = Vec::from_iter(Some(Height(1)..height.next()));
+        let unread = Progress::unread_before(height.next());
         draft.set_progress(Progress {
             height,
             block,

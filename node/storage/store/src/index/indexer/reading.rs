@@ -204,8 +204,8 @@ impl Indexer {
         self.read_list(|index, pruned_to| {
             let place = match index.transactions_along(asset, &last)?.pop() {
                 Some(place) => Some(place),
-                // The list of a voucher can be empty although it exists. It has no CREATE, and a snapshot does not name
-                // the asset of a transaction whose outputs are all spent.
+                // A voucher can exist and still have an empty list: it has no CREATE, and a snapshot does not name the
+                // asset of a transaction whose outputs are all spent.
                 None => first_place(index, asset)?,
             };
             pruned_to.check_last_transaction(place)
@@ -272,7 +272,8 @@ impl Indexer {
     /// See [`crate::Snapshots::output_count`].
     pub(crate) fn output_count(&self) -> u64 {
         let head = self.head.read();
-        // The hash of the state counts the unspent outputs, and each spent one has a spender.
+        // The hash of the state counts the unspent outputs, and each spent one has a spender. The sum may be too high,
+        // because the family of the spenders also has the registry.
         head.state.rows() + head.index.count(Family::Spenders)
     }
 
