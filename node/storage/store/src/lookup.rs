@@ -181,8 +181,8 @@ impl UnspentRange {
         Self { list, as_of, newest_first: false, after: None, most }
     }
 
-    /// Whether a place comes after [`Self::after`].
-    pub(crate) fn is_behind_start(&self, place: OutputPlace) -> bool {
+    /// Whether a place comes after [`Self::after`], in the selected order.
+    pub(crate) fn follows_start(&self, place: OutputPlace) -> bool {
         let order = |OutputPlace { transaction, index }: OutputPlace| {
             (transaction.height, transaction.index, index)
         };

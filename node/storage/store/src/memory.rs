@@ -218,7 +218,7 @@ impl StoreReader for MemoryStore {
         };
         let listed = maps.outputs.iter().filter(|output| {
             range.list.has(&output.row.asset, &output.row.owners)
-                && range.is_behind_start(place_of(output))
+                && range.follows_start(place_of(output))
                 && output.place.height <= range.as_of
                 && !is_spent(&output.at)
         });

@@ -21,6 +21,7 @@ use crate::{
 ///
 /// # Errors
 /// [`StoreError::Unreachable`] while the [`crate::BlockTree`] lacks blocks that the store has pruned.
+/// [`StoreError::Foreign`] if a transaction or a chunk that the store returns cannot be decoded.
 pub fn add_past(store: &dyn Store) -> Result<(), StoreError> {
     if store.tip_and_state().state.blocks().is_some() {
         Ok(())

@@ -60,7 +60,7 @@ pub struct Rows {
     pub refused: Vec<Refused>,
     /// In the order of the block, including outputs that the same block spends.
     pub created: Vec<Created>,
-    /// All spent outputs with the spending transaction, including outputs of the same block.
+    /// All spent outputs with the spending transaction, in the order of the block, including outputs of the same block.
     pub spent: Vec<(OutputReference, TransactionId)>,
     /// The entries that the block adds to the registry. The store keeps them with the spent outputs: a key has the form
     /// of an output, and its value that of a spender.

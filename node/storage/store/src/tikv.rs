@@ -85,7 +85,7 @@ const DAMAGE_NOTE: &str = "tikv.damaged";
 const DIVERGENCE_NOTE: &str = "tikv.diverged";
 const SCRUB_POSITION_FILE: &str = "tikv.scrub";
 
-/// Blocks and state in TiKV.
+/// A store with its blocks and its tip in TiKV, and the index of its state on the validator's volume.
 pub struct TikvStore {
     tikv: Arc<AuthenticatedKeys>,
     blocks: Arc<RemoteBlocks>,
@@ -289,8 +289,8 @@ impl TikvStore {
         Ok(store)
     }
 
-    /// Compares all rows with the blocks, and the blocks with their certificates and the state in
-    /// their headers. Wrong rows are written again.
+    /// Compares the rows in TiKV and the index with the blocks, and the blocks with their certificates and the state in
+    /// their headers. Wrong rows are written again, and a wrong index is rebuilt.
     ///
     /// # Errors
     /// [`StoreError::Unreachable`] when TiKV does not respond.
@@ -392,8 +392,8 @@ impl StoreReader for TikvStore {
 }
 
 impl StoreWriter for TikvStore {
-    /// The tip in TiKV gets this state only with the next commit. After a restart before that commit, the past is
-    /// computed again.
+    /// The index saves this hash at once, but a start of this store takes the hash from the tip in TiKV. That tip gets
+    /// the past only with the next commit. So after a restart before that commit, the past is computed again.
     fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
         self.index.set_past(state)
     }

@@ -50,10 +50,9 @@ impl EncodedRows {
             spent = later;
             encoded.add_transaction(block.place(*index), id, asset, inputs, &outputs);
         }
-        // `block.entries` are those of the registry, and each gets a row of its own. `spent` is included only as a
-        // precaution: the loop above has used it up.
-        for (at, spender) in spent.iter().chain(&block.entries) {
-            encoded.add_spender(block.height, at, spender);
+        // An entry of the registry has the same kind of row as a spender.
+        for (key, value) in &block.entries {
+            encoded.add_spender(block.height, key, value);
         }
         for Refused { id, index } in &block.refused {
             encoded.add_refusal(block.place(*index), id);
@@ -100,6 +99,8 @@ impl EncodedRows {
         }
     }
 
+    /// Adds a spender from a snapshot, or an entry of the registry. Reads need only its height, so its place is the
+    /// start of the block.
     pub(super) fn add_spender(
         &mut self,
         height: Height,
@@ -172,6 +173,7 @@ impl Memtable {
             }
             entries.push(Entry { row: offset + entry.row, ..entry });
         }
+        // The zip ends after the families with point lookups.
         for (table, entries) in self.hashed.iter().zip(&self.entries) {
             assert_eq!(
                 table.len(),

@@ -70,13 +70,14 @@ impl Rebuild<'_> {
                 self.error(format!("{why}; the rebuild from the backup has failed: {what}"))
             );
         }
-        // A start removes a renewal, but takes a complete draft. So the new index becomes the draft before the old one
-        // is removed, and a crash cannot lose both.
+        // A start removes the directory `renewal`, but takes a complete draft. So the new index becomes the draft
+        // before the old one is removed, and a crash cannot lose both.
         let draft = self.directory.draft();
         draft.remove()?;
         fs::rename(&renewal.path, &draft.path).map_err(io_error("renaming", &renewal.path))?;
         self.directory.sync_parent()?;
         self.directory.take(&draft)?;
+        // The rebuild is over, so its finding is repaired from the start. So is the damage that has caused it.
         self.findings.add(Problem::IndexRebuiltFromBackup, &self.directory.path, "");
         self.findings.mark_repaired(Problem::IndexRebuiltFromBackup);
         self.findings.mark_repaired(Problem::IrreplaceableFile);

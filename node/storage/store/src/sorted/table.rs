@@ -369,21 +369,21 @@ fn checked_fields(file: &[u8]) -> Option<&[u8]> {
     rest.strip_prefix(TAG)
 }
 
-/// Adds a tree, whose last [`Save`] is encoded in `in_tree`, to the content of a file. `None` if the tree is of
+/// Adds a tree, whose last [`Save`] is `encoded_save`, to the content of a file. `None` if the tree is of
 /// another table, or older than the file needs.
 fn with_tree(
     mut progress: SaveProgress,
     mut content: Content,
     tree: Tree,
-    in_tree: &[u8],
+    encoded_save: &[u8],
 ) -> Option<(SaveProgress, Content)> {
-    let in_tree = Save::read(&mut Reader::new("save of a table", in_tree)).ok()?;
-    if in_tree.table != progress.save.table || in_tree.number < progress.in_tree {
+    let tree_save = Save::read(&mut Reader::new("save of a table", encoded_save)).ok()?;
+    if tree_save.table != progress.save.table || tree_save.number < progress.in_tree {
         return None;
     }
     // After a crash between the two writes of a save, the tree is ahead of the file, and has all rows.
-    if in_tree.number > progress.save.number {
-        progress = SaveProgress { in_tree: in_tree.number, save: in_tree, is_saved: false };
+    if tree_save.number > progress.save.number {
+        progress = SaveProgress { in_tree: tree_save.number, save: tree_save, is_saved: false };
         content.tail.clear();
     }
     content.tree = Some(tree);

@@ -106,6 +106,7 @@ impl Index {
         drop(lists);
         let Reached { height, unscanned: Some(first) } = start else { return Ok(true) };
         let steps = self.count(Family::Transactions).div_ceil(SCANNED_MAX).max(1);
+        // A build of one step is short, and logs neither its start nor its end.
         if first == 0 && steps > 1 {
             tracing::info!(target: "cairn_node::store::index", height = height.0, "builds the lists of unspent outputs");
         }

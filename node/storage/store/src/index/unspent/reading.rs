@@ -112,11 +112,12 @@ impl Index {
             sources.push(run.within(SECTION, bounds.clone(), backwards));
         }
         let entries = without_pairs(merge_sorted(sources, backwards), &self.unspent.passed);
-        let is_behind = move |entry: &Result<Entry, StoreError>| match entry {
-            Ok(entry) => range.is_behind_start(place_of(entry)),
+        // The bounds include the whole transaction of `range.after`, also its outputs that an earlier part has.
+        let is_wanted = move |entry: &Result<Entry, StoreError>| match entry {
+            Ok(entry) => range.follows_start(place_of(entry)),
             Err(_) => true,
         };
-        Box::new(entries.filter(is_behind).take(range.most))
+        Box::new(entries.filter(is_wanted).take(range.most))
     }
 
     fn outputs_of_entries(
@@ -170,7 +171,7 @@ impl Index {
             for at in listed {
                 let output = OutputPlace { transaction: place, index: at.index };
                 part.examined += 1;
-                if range.is_behind_start(output) && !self.is_spent(&at, range.as_of)? {
+                if range.follows_start(output) && !self.is_spent(&at, range.as_of)? {
                     part.outputs.extend(output_of(range, &row, output));
                 }
                 if part.outputs.len() == range.most {
@@ -178,7 +179,7 @@ impl Index {
                 }
             }
             if passed == HISTORY_TRANSACTIONS_MAX {
-                // The next part begins behind all outputs of this transaction.
+                // The next part begins after all outputs of this transaction.
                 let index = if backwards { 0 } else { u32::MAX };
                 let next = Some(OutputPlace { transaction: place, index });
                 // Transactions without an output of the list count as work too, so that a request's limit ends it.
@@ -208,6 +209,7 @@ fn positions_of(range: &UnspentRange) -> RangeInclusive<u64> {
     }
 }
 
+/// In the lists, `entry.row` is the key of an output, whose last two bytes are its index.
 fn place_of(entry: &Entry) -> OutputPlace {
     OutputPlace { transaction: entry.place(), index: u32::from(entry.row as u16) }
 }
