@@ -171,7 +171,8 @@ impl ChunkReader {
         state_root: Hash,
     ) -> Result<StateHash, StoreError> {
         // The protocol is not known here. If the outputs alone do not have the certified root, it must be that of
-        // protocol 4, which also covers the past.
+        // protocol 4, which also covers the past. For that protocol the caller has put `last` into the tree, so a tree
+        // without it means that the outputs are wrong.
         let state = if outputs.root() == state_root {
             Some(outputs)
         } else {

@@ -11,7 +11,7 @@ use cairn_ledger::{
 
 use crate::{
     IdRange, SnapshotPart, Store, StoreError,
-    chunk::{read_committed, reader_of, refused},
+    chunk::{read_committed, reader_of},
     snapshot::read_ranges,
 };
 
@@ -22,18 +22,22 @@ use crate::{
 /// so that the caller can do other work between the calls.
 ///
 /// # Errors
-/// [`StoreError::Foreign`] for a store without snapshots.
+/// Those of reading the store; [`StoreError::Foreign`] if it has no snapshots, through which its state is read here.
 pub fn blocks_with_declarations(
     store: &dyn Store,
     heights: &RangeInclusive<Height>,
     first_byte: u8,
 ) -> Result<BTreeSet<Height>, StoreError> {
-    let snapshots = store.snapshots().ok_or_else(|| refused("this store has no snapshots"))?;
+    let Some(snapshots) = store.snapshots() else {
+        return Err(StoreError::Foreign("this store has no snapshots".to_owned()));
+    };
     let partition = vec![IdRange::of_partition(first_byte)];
     let mut blocks = BTreeSet::new();
     for part in read_ranges(snapshots, store.tip().height, partition) {
         let SnapshotPart::Chunk(chunk) = part? else { continue };
-        let mut assets = read_committed(&mut reader_of(&chunk)).map_err(refused)?;
+        // The store has just encoded the chunk in memory, so an error here is no sign of a damaged file.
+        let mut assets = read_committed(&mut reader_of(&chunk))
+            .map_err(|error| StoreError::Foreign(error.to_string()))?;
         assets.retain(|(_, status)| status.creates_asset && heights.contains(&status.place.height));
         // The view is empty because nothing has been read before: the registry reads each kind from the store.
         Registry::with(

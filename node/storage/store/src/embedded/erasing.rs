@@ -23,8 +23,8 @@ use crate::{StoreError, erased::apply_edit, files::sync_directory, packed_block}
 const BYTES_PER_SECOND: f64 = 64.0 * 1024.0 * 1024.0;
 
 impl Scrub {
-    /// Packs the blocks that an earlier version has stored, so that they take less space and single transactions are
-    /// read without them. After an error, the next start tries again.
+    /// Packs the blocks that an earlier version has stored, so that they take less space, and a transaction can be
+    /// read without its whole block. After an error, the next start tries again.
     pub(super) fn pack_plain_blocks(&self) {
         match self.pack_plain_segments() {
             Ok(0) => {}

@@ -54,7 +54,7 @@ pub(super) struct ScanResult {
     pub(super) sector: u32,
     /// The rest of a write that was interrupted by a crash. It is overwritten with zeros.
     pub(super) torn: Vec<Span>,
-    /// Blocks whose file, or a part of it, is missing.
+    /// See [`missing_blocks`].
     pub(super) missing: Heights,
     /// The last block that was written, even if its record is lost or damaged.
     pub(super) last: Height,
@@ -395,7 +395,7 @@ fn segments_to_walk(lengths: &BTreeMap<u32, u64>, first: u32, last: u32) -> BTre
     segments
 }
 
-/// Blocks whose file, or the part of it with their record, is missing.
+/// The blocks after a height that have no record, or whose file is missing or ends before their record does.
 fn missing_blocks(places: &Places, after: Height, lengths: &BTreeMap<u32, u64>) -> Heights {
     let is_missing = |span: Span| {
         let length = lengths.get(&span.segment).copied().unwrap_or_default();

@@ -137,8 +137,8 @@ pub(super) struct Log {
     pruned_to: AtomicU64,
     /// The height that the log had before the last [`Log::truncate`]; 0 if there was none.
     height_before_truncation: Mutex<Height>,
-    /// For each segment in which [`Log::has_leftovers`] has found none, the offset from which it has only zeros. This
-    /// saves reading them again.
+    /// For each segment in which [`Log::has_leftovers`] has found none, the end of the records that were in use when
+    /// it began. While they still end there, the zeros behind them are not read again.
     zeros_from: Mutex<BTreeMap<u32, u64>>,
 }
 
@@ -269,7 +269,7 @@ impl Log {
         *self.height_before_truncation.lock() = self.height();
         let places = &mut *self.places.write();
         places.truncate(height);
-        // Ignore errors: the next opening finds these records again in any case.
+        // Ignore errors: the file `places` then keeps the entries of the later blocks, whose records are still there.
         let _ = places.save();
     }
 
@@ -310,7 +310,8 @@ impl Log {
 
     fn change_place(&self, height: Height, span: Span) {
         self.places.write().change(height, span);
-        // The block's old record is a leftover now, and may lie where an earlier search has found only zeros.
+        // The block's old record is a leftover now. If it was the last in its segment, the records in use may end at an
+        // offset in `zeros_from` again, which would hide it.
         self.zeros_from.lock().clear();
     }
 
