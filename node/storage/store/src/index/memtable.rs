@@ -50,8 +50,9 @@ impl EncodedRows {
             spent = later;
             encoded.add_transaction(block.place(*index), id, asset, inputs, &outputs);
         }
-        // An entry of the registry has the same kind of row as a spender.
-        for (key, value) in &block.entries {
+        // An entry of the registry has the same kind of row as a spender. `spent` is empty by now, unless it was out of
+        // order. Its rest is then written too, because an output without its spender's row could be spent again.
+        for (key, value) in spent.iter().chain(&block.entries) {
             encoded.add_spender(block.height, key, value);
         }
         for Refused { id, index } in &block.refused {
