@@ -27,7 +27,7 @@ pub enum Violation {
     TwoAtOnce(Vec<String>),
     /// The remaining validators would have no quorum.
     #[error(
-        "without {stopped} {left} of {total} voting power votes, more than two thirds are needed"
+        "without {stopped}, {left} of {total} voting power votes, more than two thirds are needed"
     )]
     BelowQuorum {
         /// The validator that would be stopped.

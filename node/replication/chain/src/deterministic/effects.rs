@@ -56,7 +56,7 @@ impl<H: Host> Chain<H> {
             }
             Effect::Evidence(evidence) => self.store_evidence(&evidence),
             Effect::Alarm(alarm) => {
-                tracing::error!(target: LOG_TARGET, alarm, "a safety invariant is violated");
+                tracing::error!(target: LOG_TARGET, alarm, "a validator has broken the protocol");
             }
             Effect::Halt(reason) => return Err(Fatal::Safety(reason)),
         }

@@ -220,7 +220,7 @@ impl<'t> Parser<'t> {
         };
         let text = &self.rest()[first.len_utf8()..];
         let Some((end, closing_quote)) = text.match_indices(closing).next() else {
-            return Err(self.error("a string that ends with \""));
+            return Err(self.error("a string that ends with its closing quote"));
         };
         self.offset += first.len_utf8() + end + closing_quote.len();
         Ok(Some(text[..end].to_owned()))

@@ -84,6 +84,7 @@ fn what_is_no_condition_is_told_with_its_place() {
         ("asset.a = NaN",          11,  "a string in \"\", a number, true, false or null"),
         ("asset.a = 01",           11,  "a string in \"\", a number, true, false or null"),
         ("asset.a = \"x",          11,  "a string that ends with \""),
+        ("asset.a = 'x",           11,  "a string that ends with its closing quote"),
         (r#"asset.a = "\x""#,      11,  "a string as JSON spells it"),
         ("asset.a < true",         11,  "a number or a string"),
         ("asset.a ^= 1",           12,  "a string"),

@@ -122,10 +122,10 @@ impl UncheckedIndex {
         }
         let metas = index.load_metas().map_err(|error| unusable(directory, error))?;
         let chain = store.tip().chain;
-        // tantivy stores a text with each commit, the payload. Here that is the watermark, or "mark" in the message.
+        // tantivy stores a text with each commit, the payload. Here that is the watermark.
         let watermark = match &metas.payload {
             Some(payload) => Watermark::decode(payload)
-                .ok_or_else(|| unusable(directory, "its mark is damaged"))?,
+                .ok_or_else(|| unusable(directory, "its watermark is damaged"))?,
             // An index that was created and never committed has no watermark.
             None => Watermark::empty(chain),
         };

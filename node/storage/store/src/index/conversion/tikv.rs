@@ -73,7 +73,7 @@ impl<'a> TikvTree<'a> {
         let tree = EarlierTree::open(directory)?;
         let rows = tree.family("rows")?;
         if tree.get(&rows, b"born")? != Some([&[LAYOUT][..], &directory.label].concat()) {
-            return Err(tree.malformed(&"it is another volume's, or lost what it had"));
+            return Err(tree.malformed(&"it belongs to another volume, or has lost rows"));
         }
         let reach = tree.get(&rows, b"reach")?.unwrap_or_else(|| vec![0; BASE_BYTES]);
         let base = tree.get(&rows, b"base")?.unwrap_or_else(|| vec![0; BASE_BYTES]);
