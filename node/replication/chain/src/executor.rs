@@ -352,8 +352,8 @@ impl Executor {
         let candidates = candidates(body, |_| None).into();
         let verdict = self.validate_candidates(id, header, candidates)?;
         if let Verdict::Mismatch(fault) = verdict {
-            // A body from the journal has given this header before, so the fault is taken to be in a peer's body. That
-            // body is not used again.
+            // A peer's body that fails is not used again. A body from the journal has given this header before, so it
+            // fails only if this validator's state or program has changed since. The message names a peer even then.
             self.fetched_bodies.remove(&id);
             return Ok(Verdict::Mismatch(format!("{fault}, with the body that a peer has sent")));
         }

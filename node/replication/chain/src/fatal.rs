@@ -57,6 +57,8 @@ impl From<StoreError> for Fatal {
     }
 }
 
+/// Only the disk errors of an open journal arrive here. [`JournalError::Corrupt`] and the other kinds arise when a
+/// journal is opened, and the server handles those itself.
 impl From<JournalError> for Fatal {
     fn from(error: JournalError) -> Self {
         let message = error.to_string();

@@ -12,7 +12,11 @@
 //! | `OwnSignature` | it withholds what it has seen. It cannot forge an answer, which needs the asker's signature |
 //! | `Consent` | it delays an upgrade, which needs every validator |
 //! | `CertifiedHeader` | it hides a fork that it knows of. A false fork stops a validator only if enough of the current validators have signed its certificate |
-//! | `Snapshot` | it delays a join: changes have certificates, and more than a third of the power confirms each chunk. Pruning counts its stored blocks only with those of more than a third |
+//! | `Snapshot` | it delays a join: changes have certificates, and more than a third of the power confirms each chunk. A false `StoredRange`: see below |
+//!
+//! A node that prunes relies on its peers' copies of a block only if validators with more than a third of the power
+//! claim to keep it. So a liar with at most a third can delay pruning, or add its power to that sum, but cannot alone
+//! make a node drop a block.
 
 pub(crate) mod blocks;
 pub(crate) mod bodies;

@@ -150,7 +150,8 @@ impl Position {
         PageToken(writer.finish())
     }
 
-    /// Parses a page token, and checks that it belongs to this order.
+    /// Parses a page token. The order of the chain refuses a token with a sort key. A token names neither field nor
+    /// direction, so one of another order can pass. The API ties a token to its query by the checksum of its cursor.
     pub(super) fn from_token(
         page_token: &PageToken,
         order: &Order<'_>,

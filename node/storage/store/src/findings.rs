@@ -71,9 +71,9 @@ pub enum Problem {
     MissingBlockOfTip(Height),
     /// A start could continue from neither of those tips, so the store begins at the genesis.
     NoUsableTip,
-    /// An earlier process has left a note of damage in TiKV.
+    /// A start found a *note*: a file on the validator's volume that records damage in TiKV, or a diverged state.
     NotedDamage,
-    /// A note of damage in TiKV could not be written for the next start.
+    /// The file for [`Self::NotedDamage`] could not be written to the validator's volume.
     NoteNotWritten,
     /// A key in TiKV was missing, had a wrong value, or was not written by this validator.
     WrongRow,

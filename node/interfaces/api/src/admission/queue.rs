@@ -15,7 +15,8 @@ use crate::error::ApiError;
 /// Maximum number of requests that wait for their check.
 pub(super) const QUEUE_MAX: usize = 16_384;
 
-/// Maximum number of lists that are in admission at once.
+/// Up to this many lists in admission, any client may add one, and no client ever has more. Clients with few lists may
+/// exceed this total by up to a quarter: see [`has_room`].
 const LISTS_MAX: usize = 64;
 
 /// Bounds the memory for suspects. When there are more, all are forgotten: a client that misbehaves again is marked

@@ -98,6 +98,7 @@ pub fn compare_decimals(
         (None, Some(asset)) => query.class_of_asset(asset, as_of)?,
         (None, None) => None,
     };
+    // The registry keeps only classes that the rules have parsed, so `parse` is not expected to fail.
     if let Some(class) = class
         && let Ok(definition) = class.parse()
     {

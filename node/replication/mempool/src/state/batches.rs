@@ -74,7 +74,8 @@ impl MempoolState {
             let added = entry.members_after(previous_group.as_ref());
             let added_bytes: usize =
                 added.iter().map(|member| member.bytes().len() + limits.overhead_bytes).sum();
-            // Only a group can be too large for any batch: batches shrink when validators join after its admission.
+            // On the direct path the validators share a block equally, so the limits of a batch shrink when more join.
+            // A group that was admitted before may then fit no batch. A single transaction always fits.
             let fits_no_batch = added.len() > limits.transactions || added_bytes > limits.bytes;
             if fits_no_batch {
                 // The next pass of the loop pops the id of the removed entry.

@@ -84,7 +84,8 @@ impl Reserved {
         }
 
         let id = transaction.id;
-        // Every fulfillment has a signature, so there is a first signer. The rules refuse a vote that has further ones.
+        // `voter` is never `None`: a CREATE has one input, and every fulfillment that parses has a signature. The rules
+        // refuse a vote that has further signers.
         let voter = transaction.signers(0).next();
         let declaration = match kind {
             Declares::Class => self.add_class(id, protocol)?,

@@ -1,6 +1,8 @@
-//! Reads the members of `metadata.$cairn`, and checks the form of each.
+//! Checks the names of all members of `metadata.$cairn`, and reads `idempotency` and the members that [`Terms`] has.
 //!
-//! The members are the transaction's [`Terms`], where each is explained. `combination` checks that they fit each other.
+//! [`Terms`] explains its members, and `combination` checks that they fit each other. The others are read elsewhere:
+//! `salt` by [`super::has_salt`], `motion` by [`crate::motion::Motion`], and those of registers by [`RegisterTerms`].
+//!
 //! A [`Field`] is a JSON value with its path, which a refusal names.
 
 use crate::{
