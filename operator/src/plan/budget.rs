@@ -29,15 +29,15 @@ pub(super) fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVo
     for name in power.names().chain(joining).chain(leaving) {
         let location = locate(checked, observed, name);
         let health = Health::of_validator(observed, name);
-        let is_counted = match votes.vote(name, location) {
-            // The vote of a validator that joins or leaves adds nothing to the quorum.
-            Vote::Cast => power.has_vote(name),
+        let is_voting = match votes.vote(name, location) {
+            Vote::Cast => true,
             // No validator reports on this vote. A remote one is then assumed to be cast, and the readiness of a
             // local pod stands in for its vote.
             Vote::Unknown => location == Location::Remote || health.is_ready_but_unreachable(),
             Vote::Missing => false,
         };
-        if is_counted && !checked.spec.is_fenced(name) {
+        // The vote of a validator that joins or leaves adds nothing to the quorum.
+        if is_voting && power.has_vote(name) && !checked.spec.is_fenced(name) {
             continue;
         }
         // A follower is a pod that runs although its vote does not count. Kubernetes may count it as ready, so the
