@@ -220,8 +220,8 @@ impl Drop for RequestLog {
         let client = self.address.map_or_else(String::new, |address| address.to_string());
         let transactions = transactions.load(Relaxed);
         let height = decided_height.load(Relaxed);
+        // Users' log filters name this target (docs/reference/logs.md), so it does not begin with `cairn_node`.
         tracing::info!(
-            // Users' log filters name this target (docs/reference/logs.md), so it does not begin with `cairn_node`.
             target: "cairn::access",
             method = self.method.as_str(),
             route,
