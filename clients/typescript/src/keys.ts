@@ -9,6 +9,8 @@ import { PrivateKey, verify } from './platform.js'
 /** An Ed25519 public key in Base58. An argument can also be its address. */
 export type PublicKey = string
 
+/** Transactions cannot contain a shorter public key. One key in half a million is shorter. */
+const BARE_LENGTH_MIN = 43
 const BARE_LENGTH_MAX = 44
 
 /** Base58 is slow, and a payment needs the bytes of its keys many times. */
@@ -42,7 +44,10 @@ export class SigningKey implements Signer {
   }
 
   static generate(): SigningKey {
-    return new SigningKey(randomBytes(32))
+    while (true) {
+      const key = new SigningKey(randomBytes(32))
+      if (key.publicKey.length >= BARE_LENGTH_MIN) return key
+    }
   }
 
   /** Reads the text of a key file, or a private key in Base58. */

@@ -11,6 +11,9 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from . import base58, ed25519
 from .addresses import address_of
 
+# Transactions cannot contain a shorter public key. One key in half a million is shorter.
+_KEY_CHARACTERS_MIN = 43
+
 
 class Signer(Protocol):
     """An Ed25519 key, for example in a KMS. `AsyncClient` signs in a thread."""
@@ -37,7 +40,10 @@ class SigningKey:
 
     @classmethod
     def generate(cls) -> Self:
-        return cls(os.urandom(32))
+        while True:
+            key = cls(os.urandom(32))
+            if len(key.public) >= _KEY_CHARACTERS_MIN:
+                return key
 
     @classmethod
     def read(cls, path: str | os.PathLike[str]) -> Self:
