@@ -275,7 +275,8 @@ impl Mempool {
         Ok(outcome)
     }
 
-    /// Whether the transaction is pending here, or held for its group.
+    /// Whether the transaction is pending here, or held for its group. Unlike elsewhere in this crate, a held member
+    /// counts, because the API reports it to clients as pending.
     pub fn is_pending(&self, id: &TransactionId) -> bool {
         let state = self.state.lock();
         state.is_pending(id) || state.is_held(id)

@@ -138,7 +138,7 @@ impl Position {
         OutputPlace { transaction: self.place, index: self.output }
     }
 
-    /// The token of a page that ends with this row: sort key, place and output.
+    /// The token of a page that ends with this row: place, output and sort key.
     pub(super) fn page_token(&self) -> PageToken {
         let mut writer = Writer::default();
         writer.u64(self.place.height.0).u32(self.place.index).u32(self.output);
@@ -164,7 +164,7 @@ impl Position {
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let mut reader = Reader::new("mark of a page", bytes);
+        let mut reader = Reader::new("page token", bytes);
         let malformed = reader.malformed();
         let place = Place { height: Height(reader.u64()?), index: reader.u32()? };
         let output = reader.u32()?;

@@ -2,7 +2,7 @@
 
 use cairn_ledger::ids::Height;
 
-/// Why a call to a store failed. No variant means that a client's request is invalid.
+/// Why a call to a store failed. None of these errors is the fault of a client's request.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// There is no space left to write to.

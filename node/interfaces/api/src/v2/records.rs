@@ -274,6 +274,7 @@ impl RevisionsRequest {
         // period and at its end give the numbers within it.
         let height_before = Height(heights.start().0 - 1);
         let last_height = *heights.end();
+        // Both conditions only save a read, where the count is known.
         let first = if height_before == Height(0) {
             1
         } else {

@@ -1,7 +1,7 @@
 //! The layout of a block on disk: a sequence of 512-byte sectors, each with its own checksum.
 //!
 //! A disk writes a sector completely or not at all, and segments are filled with zeros before they
-//! are written. So each sector shows by itself whether it was written (its mark is not zero), and
+//! are written. So each sector shows by itself whether it was written (its last byte is not zero), and
 //! whether it is intact (its checksum, which also covers the chain, the height and the number of
 //! the sector, so that a misplaced sector is detected too). This distinguishes a write that a crash
 //! interrupted from damage to a stored block.
@@ -188,6 +188,7 @@ impl Framing {
         if has_checksum && flipped_bits == 0 {
             SectorState::Intact
         } else if mark.last() == Some(&0) {
+            // A file may end anywhere in a sector, even within the mark, and `read_padded` fills the rest with zeros.
             SectorState::Unwritten
         } else if has_checksum || flipped_bits <= FLIPPED_BITS_MAX {
             SectorState::Damaged

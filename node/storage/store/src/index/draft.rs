@@ -41,7 +41,7 @@ impl DraftIndex {
     ///
     /// # Errors
     /// [`StoreError::Foreign`], also for an error of the disk: to the caller of [`crate::Snapshots::install`] it means
-    /// that the store is as before. No file is left.
+    /// that the store is as before. The draft is removed, if the disk allows it.
     pub(super) fn from_snapshot(
         directory: &IndexDirectory,
         limits: Limits,
@@ -88,7 +88,8 @@ impl DraftIndex {
     /// Adds the block of the snapshot. The manifest names it only after [`DraftIndex::finish`].
     fn add_last_block(&self, last: &Block, state: &StateHash) -> Result<(), StoreError> {
         self.add(EncodedRows::encode(&Rows::from_block(last).map_err(refused)?))?;
-        // The rows are flushed before the progress names the block, so `finish` has only the manifest left to write.
+        // The rows are flushed here, where an error such as a full disk leaves the store as before. The store has begun
+        // to change when it calls `finish`. The progress is set after the flush, which would else complete the draft.
         self.index.flush()?;
         let height = last.header.height;
         self.index.update(|progress| {
