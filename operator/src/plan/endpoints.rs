@@ -47,8 +47,8 @@ pub(super) fn label_pods(input: &PlanInput<'_>) -> Vec<PlanStep> {
     let mut additions = Vec::new();
     let mut removals = Vec::new();
     for Candidate { validator, fitness, is_ready } in candidates {
-        // A member that is not ready keeps or gets the label, like a new pod, so that its readiness alone brings it
-        // back. It still catches up first: the Service skips a pod that is not ready, and one far behind is not ready.
+        // A member that is not ready keeps or gets the label, like a new pod, so that it returns without the
+        // operator. The label sends it no clients too early, because the Service skips a pod that is not ready.
         let is_restarting_member = fitness != Fitness::NoMember && !is_ready;
         if fitness >= best || is_restarting_member {
             additions.extend(set_component(input, validator, COMPONENT_VALIDATOR));
@@ -76,7 +76,8 @@ fn fitness(input: &PlanInput<'_>, power: &Power, validator: &str) -> Fitness {
 fn can_commit(input: &PlanInput<'_>, validator: &str) -> bool {
     let is_in_service = component(input, validator) == Some(COMPONENT_VALIDATOR);
     if let Some(report) = input.observed.report(validator) {
-        // A lag of a few blocks takes no validator out of the Service, but one that is out catches up first.
+        // A validator that is out of the Service must report that it is ready. One that is in the Service is left to
+        // its readiness probe, so that a short lag changes no label.
         let may_serve = report.ready || is_in_service;
         return report.quorum && report.reads_only_because.is_none() && may_serve;
     }

@@ -292,6 +292,7 @@ impl Directory {
                 path.display()
             )));
         }
+        // The label is missing or damaged, so the error cannot name the chain that the data belongs to.
         if has_own_data == Some(false) {
             let what = "it does not name the chain of the directory, and no block is of this one";
             return Err(corrupt(&path, 0, what));

@@ -77,7 +77,7 @@ async fn get_feed(
     Ok(with_height(height, ([(header::CONTENT_TYPE, "application/octet-stream")], page)))
 }
 
-/// Encodes a page as if the chain ended at `to`.
+/// Encodes a page as if the chain ended at `to`. The returned height is that of the tip, also if `to` is lower.
 fn read_page(
     query: &Query,
     from: Height,

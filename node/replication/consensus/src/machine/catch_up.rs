@@ -111,6 +111,7 @@ impl Machine {
             // The height was decided here in the meantime.
             return;
         }
+        // The sender need not be `fetching_from`: the late response of a peer that timed out ends the request too.
         if self.fetching_from.take().is_some() {
             effects.push(Effect::Cancel(Timer::Blocks(header.height)));
         }
