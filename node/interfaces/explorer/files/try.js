@@ -7,6 +7,8 @@ import { grant, offerReaderFile, protection, publish } from './seal.js'
 import { base58, fromBase64url, output } from './signing.js'
 
 const STORED = 'cairn-key'
+/** Transactions cannot contain a shorter public key. One key in half a million is shorter. */
+const KEY_CHARACTERS_MIN = 43
 /** Older assets are listed by their ids alone. */
 const NAMED_MAX = 50
 /** The rules of a class that the term `register` repeats. */
@@ -18,12 +20,19 @@ const hasRegisters = 'hasRegisters' in at('trial').dataset
 const terms = hasTerms ? { $cairn: { chain: at('trial').dataset.chain } } : {}
 const protectionOf = (inputs) => hasTerms ? protection(inputs) : (transaction) => transaction
 
+async function generateKey () {
+  while (true) {
+    const pair = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify'])
+    const jwk = await crypto.subtle.exportKey('jwk', pair.privateKey)
+    if (base58(fromBase64url(jwk.x)).length >= KEY_CHARACTERS_MIN) return jwk
+  }
+}
+
 async function loadKey () {
   const loaded = loadedKey()
   if (loaded) return { public: loaded.publicKey, sign: (message) => loaded.sign(message) }
   if (!localStorage.getItem(STORED)) {
-    const pair = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify'])
-    const { d, x } = await crypto.subtle.exportKey('jwk', pair.privateKey)
+    const { d, x } = await generateKey()
     // Another tab may have made one meanwhile.
     if (!localStorage.getItem(STORED)) localStorage.setItem(STORED, JSON.stringify({ d, x }))
   }
