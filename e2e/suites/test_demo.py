@@ -78,6 +78,16 @@ class Demo(unittest.TestCase):
         self.assertIn("a port of validator-1; --base-port", notes)
         self.assertNotIn("validator-1 is ready", notes)
 
+    def test_cairn_dev_fails_if_a_pid_file_cannot_be_written(self):
+        data = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (data / "validator-1/pid").mkdir(parents=True)
+        command = [CAIRN, "dev", "--data-dir", data, "--base-port", "10184"]
+        ran = subprocess.run(
+            command, capture_output=True, text=True, check=False, timeout=120
+        )
+        self.assertEqual(ran.returncode, 1)
+        self.assertIn("validator-1/pid", ran.stderr)
+
     def test_a_chosen_port_that_is_taken_is_an_error(self):
         ran = demo(BASE_PORT="9984")
         self.assertEqual(ran.returncode, 1)

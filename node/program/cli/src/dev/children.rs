@@ -4,7 +4,6 @@ use std::{
     fs::{self, File},
     io,
     os::unix::process::CommandExt,
-    path::PathBuf,
     process::{Child, Command, ExitStatus, Stdio},
     time::Duration,
 };
@@ -46,14 +45,10 @@ struct RunningValidator<'a> {
 }
 
 impl RunningValidator<'_> {
-    fn pid_file(&self) -> PathBuf {
-        self.home.directory.join("pid")
-    }
-
     /// A validator writes this file after it has bound all its ports.
     fn has_written_pid_file(&self) -> bool {
         let own_id = self.child.id().to_string();
-        fs::read_to_string(self.pid_file()).is_ok_and(|text| text.trim() == own_id)
+        fs::read_to_string(self.home.pid_file()).is_ok_and(|text| text.trim() == own_id)
     }
 
     /// Until the validator has its ports, an answer at its admin port can come from another program.
@@ -120,7 +115,20 @@ fn is_for_all(variable: &str) -> bool {
     !variable.starts_with("CAIRN_") || inherited.iter().any(|begins| variable.starts_with(begins))
 }
 
+/// A validator that cannot replace its pid file runs without one, and would never count as ready.
+fn check_pid_file(home: &ValidatorHome) -> Result<(), Failure> {
+    let path = home.pid_file();
+    match File::options().write(true).open(&path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(Failure::general(format!(
+            "cannot write {}: {error}; remove it, and start again",
+            path.display()
+        ))),
+        _ => Ok(()),
+    }
+}
+
 fn start(home: &ValidatorHome) -> Result<RunningValidator<'_>, Failure> {
+    check_pid_file(home)?;
     let launch = || -> io::Result<Child> {
         let log =
             File::options().append(true).create(true).open(home.directory.join("node.log"))?;
@@ -308,7 +316,7 @@ async fn end(children: &mut [RunningValidator<'_>]) {
     // the file is that one's and stays.
     for running in children {
         if running.has_written_pid_file() {
-            let _ = fs::remove_file(running.pid_file());
+            let _ = fs::remove_file(running.home.pid_file());
         }
     }
 }

@@ -106,6 +106,10 @@ impl ValidatorHome {
         self.directory.join("cairn.toml")
     }
 
+    pub(super) fn pid_file(&self) -> PathBuf {
+        self.directory.join("pid")
+    }
+
     /// Only [`create_genesis`] writes this file.
     fn consensus_key_file(&self) -> PathBuf {
         self.directory.join("data").join("consensus.key")
