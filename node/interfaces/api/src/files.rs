@@ -16,8 +16,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The last error that [`set_rejected`] got for each file. It is global, because the files belong to the process.
 static REJECTED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
 
-/// The errors of the files of API keys and of TLS that were replaced by invalid ones. The next start would fail for
-/// these files.
+/// The errors of the files of API keys, an issuer's keys and TLS that were replaced by invalid ones. The next start would
+/// fail for these files.
 pub fn rejected_files() -> Vec<String> {
     REJECTED.lock().values().cloned().collect()
 }

@@ -219,7 +219,7 @@ pub struct NodeStatus {
     pub clock_offset_ms: Option<i64>,
     /// Unix time in seconds at which the certificate of the API expires; 0 without TLS.
     pub certificate_expiry: i64,
-    /// Why replaced files, of API keys or of TLS, are not in force as they are.
+    /// Why replaced files of API keys, an issuer's keys or TLS were not applied.
     #[serde(default)]
     pub rejected_files: Vec<String>,
     /// Its work on erasures; absent while the chain has none.

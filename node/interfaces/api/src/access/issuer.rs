@@ -19,7 +19,7 @@ use tokio::{
 
 use self::fetcher::{DOCUMENT_BYTES_MAX, KeyFetcher, REQUEST_TIMEOUT};
 use super::tokens::{Bearer, InvalidToken, KeySet, TokenRules, check_token};
-use crate::files::{FileWatcher, read_text};
+use crate::files::{FileWatcher, read_text, set_rejected};
 
 mod fetcher;
 
@@ -164,13 +164,22 @@ impl Issuer {
     fn watch_key_file(self: &Arc<Self>, path: PathBuf) -> Result<(), String> {
         let watcher = FileWatcher::new(vec![path.clone()]);
         self.cache_keys(read_key_file(&path)?);
-        watcher.spawn(self, move |issuer| match read_key_file(&path) {
-            Ok(keys) => issuer.cache_keys(keys),
-            Err(why) => tracing::warn!(
-                target: LOG_TARGET, why, "the issuer's keys stay as they were"
-            ),
-        });
+        watcher.spawn(self, move |issuer| issuer.reload_key_file(&path));
         Ok(())
+    }
+
+    /// An invalid file leaves the keys as they were.
+    pub(super) fn reload_key_file(&self, path: &Path) {
+        match read_key_file(path) {
+            Ok(keys) => {
+                self.cache_keys(keys);
+                set_rejected(path, None);
+            }
+            Err(why) => {
+                tracing::warn!(target: LOG_TARGET, why, "the issuer's keys stay as they were");
+                set_rejected(path, Some(why));
+            }
+        }
     }
 
     fn cache_keys(&self, keys: KeySet) {

@@ -325,6 +325,43 @@ async fn keys_are_cached_and_fetched_again_at_a_limited_rate() {
     assert!(issuer.check_token(&local.token(other, "second")).await.is_ok());
 }
 
+#[test]
+fn an_issuer_on_this_machine_is_reached_without_the_proxy() {
+    let silent_proxy = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    // Only another process can have another environment.
+    let run = std::process::Command::new(std::env::current_exe().unwrap())
+        .arg("keys_are_cached_and_fetched_again_at_a_limited_rate")
+        .env("ALL_PROXY", format!("http://{}", silent_proxy.local_addr().unwrap()))
+        .env_remove("NO_PROXY")
+        .env_remove("no_proxy")
+        .output()
+        .unwrap();
+    let printed = String::from_utf8_lossy(&run.stdout);
+    assert!(printed.contains("ok. 1 passed"), "{printed}");
+}
+
+#[tokio::test]
+async fn an_invalid_key_file_keeps_the_keys_and_is_reported() {
+    let file = std::env::temp_dir().join(format!("cairn-issuer-keys-{}", std::process::id()));
+    let valid = json!({"keys": [jwk(&SIGNERS.ec, Algorithm::ES256, "first")]}).to_string();
+    std::fs::write(&file, &valid).unwrap();
+    let local = Local::start(None).await;
+    let settings = OidcSettings { keys: KeySource::File(file.clone()), ..local.settings() };
+    let issuer = Issuer::open(settings).unwrap();
+    let is_rejected =
+        || crate::files::rejected_files().iter().any(|why| why.contains("cairn-issuer-keys-"));
+
+    std::fs::write(&file, r#"{"keys": []}"#).unwrap();
+    issuer.reload_key_file(&file);
+    assert!(is_rejected());
+    assert!(issuer.check_token(&local.token(&SIGNERS.ec, "first")).await.is_ok());
+
+    std::fs::write(&file, valid).unwrap();
+    issuer.reload_key_file(&file);
+    assert!(!is_rejected());
+    std::fs::remove_file(&file).unwrap();
+}
+
 #[tokio::test]
 async fn tokens_cannot_be_checked_before_the_issuer_responds() {
     let local = Local::start(None).await;

@@ -38,23 +38,31 @@ impl KeyFetcher {
     }
 
     fn fetch_blocking(&self) -> Result<KeySet, String> {
-        let agent: ureq::Agent = http::settings(http::tls(self.authorities.as_ref()))
-            .timeout_global(Some(REQUEST_TIMEOUT))
-            .build()
-            .into();
         let url = match &self.keys_url {
             Some(url) => url.clone(),
-            None => self.discover_keys_url(&agent)?,
+            None => self.discover_keys_url()?,
         };
-        let text = get_text(&agent, &url).map_err(|error| format!("{url}: {error}"))?;
+        let text = self.get_text(&url).map_err(|error| format!("{url}: {error}"))?;
         KeySet::parse(&text).map_err(|reason| format!("{url}: {reason}"))
     }
 
-    fn discover_keys_url(&self, agent: &ureq::Agent) -> Result<String, String> {
+    fn discover_keys_url(&self) -> Result<String, String> {
         let issuer = self.issuer.trim_end_matches('/');
         let url = format!("{issuer}/.well-known/openid-configuration");
-        let text = get_text(agent, &url).map_err(|error| format!("{url}: {error}"))?;
+        let text = self.get_text(&url).map_err(|error| format!("{url}: {error}"))?;
         parse_keys_url(&text, &self.issuer).map_err(|reason| format!("{url}: {reason}"))
+    }
+
+    /// A loopback URL may lack TLS, so it must bypass a proxy, which could answer with keys of its own.
+    fn get_text(&self, url: &str) -> Result<String, ureq::Error> {
+        let tls = http::tls(self.authorities.as_ref());
+        let settings = http::settings_for(&[url.to_owned()], tls);
+        let agent = settings.timeout_global(Some(REQUEST_TIMEOUT)).build().new_agent();
+        let mut response = agent.get(url).call()?;
+        if response.status() != 200 {
+            return Err(ureq::Error::StatusCode(response.status().as_u16()));
+        }
+        response.body_mut().with_config().limit(DOCUMENT_BYTES_MAX).read_to_string()
     }
 }
 
@@ -74,14 +82,6 @@ pub fn is_secure_url(url: &str) -> bool {
 /// A sentence that names the file.
 pub fn read_authorities(file: &Path) -> Result<http::Authorities, String> {
     http::read_authorities(file).map_err(|fault| format!("{}: {fault}", file.display()))
-}
-
-fn get_text(agent: &ureq::Agent, url: &str) -> Result<String, ureq::Error> {
-    let mut response = agent.get(url).call()?;
-    if response.status() != 200 {
-        return Err(ureq::Error::StatusCode(response.status().as_u16()));
-    }
-    response.body_mut().with_config().limit(DOCUMENT_BYTES_MAX).read_to_string()
 }
 
 /// The URL of the keys in a discovery document, whose `issuer` must match (OpenID Connect
