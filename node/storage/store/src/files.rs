@@ -292,9 +292,8 @@ impl Directory {
                 path.display()
             )));
         }
-        // The label is missing or damaged, so the error cannot name the chain that the data belongs to.
         if has_own_data == Some(false) {
-            let what = "it does not name the chain of the directory, and no block is of this one";
+            let what = "it does not name the chain of the directory, and no stored block belongs to this node's chain";
             return Err(corrupt(&path, 0, what));
         }
         if text.is_some() {

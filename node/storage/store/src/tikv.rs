@@ -36,6 +36,7 @@ mod pinned;
 mod remote;
 mod remote_blocks;
 mod removal;
+mod repair;
 mod scrub;
 mod signals;
 mod sizes;
@@ -445,7 +446,7 @@ impl Maintenance for TikvStore {
             let repaired = if self.absent_heights().contains(&first.header.height) {
                 self.backfill(blocks)?.max(1)
             } else {
-                self.scrub.repair(first)?;
+                self.replace_block(first)?;
                 1
             };
             blocks = &blocks[repaired..];

@@ -296,7 +296,7 @@ pub trait Maintenance {
     ///
     /// # Errors
     /// [`StoreError::Foreign`] when the certificate is not valid for the block, or the block does not fit between its
-    /// stored neighbours. The store in TiKV compares the neighbours only for blocks from before the snapshot.
+    /// stored neighbours.
     fn repair(&self, _block: &Block) -> Result<(), StoreError> {
         Ok(())
     }

@@ -11,7 +11,7 @@ use cairn_ledger::{
     ids::Height,
 };
 
-use super::{TikvStore, batch::ReadAhead};
+use super::{TikvStore, batch::ReadAhead, repair::report_fork};
 use crate::{StoreError, StoreReader, certified, index::Indexer};
 
 /// The first absent blocks after a height.
@@ -71,9 +71,7 @@ impl TikvStore {
             let follows_parent = parent.is_none_or(|parent| parent == header.parent);
             let precedes_child = child.is_none_or(|child| child.parent == header.id());
             if !follows_parent || !precedes_child {
-                let alarm = "two blocks of one height are certified";
-                tracing::error!(target: "cairn_node::store::tikv", alarm, height = height.0, "a peer has another block than was stored here");
-                return Err(StoreError::Foreign(format!("block {height}: {alarm}")));
+                return Err(report_fork(height));
             }
             parent = Some(header.id());
         }

@@ -27,9 +27,7 @@ use super::{
     remote_blocks::RemoteBlocks,
     signals::Signals,
 };
-use crate::{
-    DamageCounts, Findings, Problem, Rows, StoreError, certified, files::corrupt, index::Indexer,
-};
+use crate::{DamageCounts, Findings, Problem, Rows, StoreError, files::corrupt, index::Indexer};
 
 /// The least number of keys in a page of a scan. It is small, because each key may hold a whole piece of a large block.
 const PAGE_LENGTH_MIN: u32 = 16;
@@ -435,14 +433,13 @@ impl Scrub {
         }
     }
 
-    /// Replaces a stored block by the certified copy of a peer.
+    /// Replaces a stored block by the copy of a peer, which the caller has checked.
     pub(super) fn repair(&self, block: &Block) -> Result<(), StoreError> {
         let header = &block.header;
         let foreign = |why: &str| StoreError::Foreign(format!("block {}: {why}", header.height));
         if header.height > self.index.height() {
             return Err(foreign("is not part of this store"));
         }
-        certified::check(block, self.blocks.genesis())?;
         let _rewriting = self.blocks.rewriting.lock();
         if header.height <= self.tikv.keyring.pruned_to() {
             // The block was pruned since it was requested, and needs no repair.

@@ -293,7 +293,11 @@ fn a_block_is_repaired_only_by_a_certified_one() {
     others.certificate = ledger.scenario.blocks[0].certificate.clone();
     let mut bent = whole.clone();
     bent.body.push(b"{}".to_vec().into());
-    for wrong in [unproven, others, bent] {
+    let federation = &ledger.scenario.federation;
+    let fork = MemoryStore::new(&federation.genesis);
+    federation.commit(&fork, &[]);
+    let of_another_branch = Block::clone(&federation.commit(&fork, &[]));
+    for wrong in [unproven, others, bent, of_another_branch] {
         let refused = store.repair(&wrong).unwrap_err();
         assert!(matches!(refused, StoreError::Foreign(_)), "{refused}");
     }
