@@ -13,7 +13,7 @@ use std::{
 
 use cairn_tikv::{CallError, Client, Inserted, Settings, Write};
 
-use super::common::{client, key, shared_pd, until};
+use super::common::{DEADLINE, client, key, shared_pd, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_fifty_concurrent_inserts_of_one_key_one_succeeds() {
@@ -115,7 +115,12 @@ async fn an_update_notices_changes_of_keys_that_it_only_reads() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn large_writes_and_deletes_are_complete() {
-    let client = client().await;
+    // Unoptimised code on a busy machine needs more than a usual attempt's time for 4 MB, and an abandoned attempt
+    // keeps its keys locked for 12 s.
+    let pd = tokio::task::spawn_blocking(shared_pd).await.unwrap();
+    let settings =
+        Settings { call_timeout: DEADLINE, attempt_timeout: DEADLINE, ..Settings::new(vec![pd]) };
+    let client = Client::open(settings).unwrap();
     let writes = |from: usize, to: usize, bytes: usize| -> Vec<Write> {
         (from..to).map(|number| Write::Put(key("write", number), vec![1; bytes])).collect()
     };
