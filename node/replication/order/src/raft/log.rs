@@ -1,9 +1,9 @@
 //! The entries of the log. [`files`] writes them to segments, [`index`] locates and caches them, and
 //! [`storage`] offers them to openraft.
 //!
-//! There are two locks. The lock of the files is held during a sync, the lock of the index never, so
-//! a slow disk delays neither reads nor replication. Truncations and purges are records like entries:
-//! after a crash between two writes, the log is as it was before the second write.
+//! The lock of the files is held during a sync, the lock of the index never, so a slow disk delays neither reads nor
+//! replication. Truncations and purges are records like entries: after a crash between two writes, the log is as it
+//! was before the second write.
 
 use std::{
     io,

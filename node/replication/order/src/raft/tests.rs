@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use cairn_testing::Scratch;
+use cairn_testing::{Random, Scratch};
 use parking_lot::Mutex;
 
 use super::{
@@ -426,6 +426,41 @@ fn bytes_between(log: &RaftLog, after: u64, up_to: u64) -> u64 {
     stored.iter().map(|it| (it.payload.len() + segments::RECORD_HEADER_BYTES) as u64).sum()
 }
 
+/// The oldest segment may begin with any record, also with a purge that is older than the segment's entries.
+#[test]
+fn a_log_reopens_after_any_appends_truncations_and_purges() {
+    let operations = ["append", "append", "truncate", "purge"];
+    for seed in 0..10 {
+        let mut random = Random::new(seed);
+        let directory = Scratch::new("order");
+        let mut log = open(&directory).unwrap();
+        let mut kept = 0..0;
+        for step in 0..100 {
+            let chosen = kept.start + random.below((kept.end - kept.start).max(1));
+            let id = log_id(1, 1, chosen);
+            let operation = if kept.is_empty() { "append" } else { random.pick(&operations) };
+            match operation {
+                "truncate" => {
+                    log.write(vec![LogRecord::without_payload(id, RecordKind::Truncate)]).unwrap();
+                    kept.end = chosen;
+                }
+                "purge" => {
+                    log.purge_and_recycle(id).unwrap();
+                    kept.start = chosen + 1;
+                }
+                _ => {
+                    let count = 1 + random.below(6);
+                    put(&log, kept.end..kept.end + count, 1);
+                    kept.end += count;
+                }
+            }
+            log = open(&directory).unwrap_or_else(|error| panic!("{seed}, {step}: {error:?}"));
+            let indices: Vec<_> = read_all(&log).into_iter().map(|(index, ..)| index).collect();
+            assert_eq!(indices, Vec::from_iter(kept.clone()), "seed {seed}, step {step}");
+        }
+    }
+}
+
 #[test]
 fn segments_truncations_and_purges_read_back() {
     let directory = Scratch::new("order");
@@ -511,6 +546,21 @@ fn damage_to_synced_records_is_named_not_dropped() {
     assert_eq!(read_all(&open(&directory).unwrap()).len(), 30);
     fs::remove_file(segments::segment_path(&directory.0, 2)).unwrap();
     assert!(open(&directory).is_err(), "a missing segment is noticed");
+}
+
+#[test]
+fn a_missing_oldest_segment_is_noticed_after_a_purge() {
+    let directory = Scratch::new("order");
+    let log = open(&directory).unwrap();
+    // The first segment takes the entries up to 10.
+    put(&log, 0..15, 1);
+    log.purge_and_recycle(log_id(1, 1, 2)).unwrap();
+    log.write(vec![LogRecord::without_payload(log_id(1, 1, 11), RecordKind::Truncate)]).unwrap();
+    put(&log, 11..13, 2);
+    drop(log);
+    fs::remove_file(segments::segment_path(&directory.0, 1)).unwrap();
+    let refusal = open(&directory).unwrap_err().to_string();
+    assert!(refusal.contains("entries before it are missing"), "{refusal}");
 }
 
 #[test]

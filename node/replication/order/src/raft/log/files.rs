@@ -88,8 +88,9 @@ impl LogInner {
             let segment = files.last_segment();
             segment.encode(&record, &mut buffer);
             assert_eq!(files.end + buffer.len(), record.end(), "the index locates what is written");
-            let has_no_gap = self.index.lock().apply(segment, &record);
-            assert!(has_no_gap, "an entry before {id} is missing");
+            let mut index = self.index.lock();
+            assert!(index.is_continued_by(&record), "an entry before {id} is missing");
+            index.apply(segment, &record);
         }
         self.flush(files, &mut buffer)
     }
@@ -238,10 +239,13 @@ fn replay_segments(
         };
         let records = segment.scan(&contents[nth], sealed_end)?;
         for record in &records {
-            if !index.apply(segment, record) {
+            // The entries before the first may have been in recycled segments. Their purge then comes later, which
+            // the check after the loop demands.
+            if !index.is_continued_by(record) && !index.could_begin_with(record.id) {
                 let gap = segment.corruption(record.offset, "an entry is missing before it");
                 return Err(gap.into());
             }
+            index.apply(segment, record);
         }
         end = records.last().map_or(SEGMENT_HEADER_BYTES, SegmentRecord::end);
     }

@@ -98,16 +98,23 @@ impl EntryIndex {
         }
     }
 
-    /// Applies a record of a segment. Returns false if an entry before it is missing. An empty index takes any entry,
-    /// because the record of the purge before that entry may come later.
-    pub(super) fn apply(&mut self, segment: &Arc<Segment>, record: &SegmentRecord) -> bool {
+    /// Whether a record leaves no gap. An index without entries and without a purge takes any entry.
+    pub(super) fn is_continued_by(&self, record: &SegmentRecord) -> bool {
+        let is_entry = !matches!(record.kind, RecordKind::Truncate | RecordKind::Purge);
+        !is_entry || self.last_id().is_none_or(|last| last.index + 1 == record.id.index)
+    }
+
+    /// Whether an entry would be the first of the index, and is not purged.
+    pub(super) fn could_begin_with(&self, entry: LogId) -> bool {
+        self.locations.is_empty() && self.purged.is_none_or(|purged| purged.index < entry.index)
+    }
+
+    /// Applies a record of a segment. The caller has checked that it leaves no gap between entries.
+    pub(super) fn apply(&mut self, segment: &Arc<Segment>, record: &SegmentRecord) {
         match record.kind {
             RecordKind::Truncate => self.truncate(record.id.index),
             RecordKind::Purge => self.purge(record.id),
             RecordKind::Blank | RecordKind::Batch | RecordKind::Membership => {
-                if self.last_id().is_some_and(|last| last.index + 1 != record.id.index) {
-                    return false;
-                }
                 self.push(EntryLocation {
                     id: record.id,
                     kind: record.kind,
@@ -120,7 +127,6 @@ impl EntryIndex {
             }
         }
         self.assert_cache_accounts();
-        true
     }
 
     /// The distance of an index from the first entry: its place in `locations`, if it is there.
