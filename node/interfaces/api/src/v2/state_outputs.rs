@@ -123,14 +123,14 @@ fn find_unspent_list(
     if selection.owner.is_none() && !may_list_by_asset {
         return None;
     }
-    // The state lacks the data of transactions, so it answers no other filter or order. A query with `as_of` or
-    // `include` is left to the search index too.
-    let needs_blocks = !matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
+    // The state lacks the data of transactions, so it answers no other filter or order. This path reads neither
+    // `as_of` nor `include`, so it would ignore them.
+    let is_unsupported = !matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
         || selection.filter.is_some()
         || selection.sort != SortBy::Chain
         || parameters.has("as_of")
         || parameters.has("include");
-    if needs_blocks {
+    if is_unsupported {
         return None;
     }
     selection.unspent_list()
