@@ -22,7 +22,7 @@ use super::{
     machine::StateMachine,
     node_of, pointer,
     segments::LogOpenError,
-    types::{Entry, LogId, LogRecord, log_id, missing_entry},
+    types::{Entry, LogId, LogRecord, StoredMembership, log_id, missing_entry},
 };
 
 /// The file that marks the directory of a member.
@@ -63,6 +63,8 @@ pub(super) fn open(
             })?
         }
     };
+    let membership = StoredMembership::new(Some(log_id(0, 0, 0)), membership_of(config.validators));
+    machine.complete_installation(membership).map_err(|error| io_error(directory, error))?;
     let last = log.last().max(machine.pointer_id());
     let newest_had = recorded.and_then(|recorded| recorded.entry).max(log.hard_state().committed());
     let lost_entry = missing_entry(newest_had, last);
@@ -231,9 +233,14 @@ fn prepare_log(
 
 /// The first entry of every log of a chain: the members.
 fn first_entry(validators: u16) -> LogRecord {
+    let payload = EntryPayload::Membership(membership_of(validators));
+    LogRecord::from_entry(&Entry { log_id: log_id(0, 0, 0), payload })
+}
+
+/// The members of a log never change, because a new validator set gets a new log.
+fn membership_of(validators: u16) -> Membership<u64, EmptyNode> {
     let members: BTreeMap<u64, EmptyNode> =
         (0..validators).map(|peer| (node_of(peer), EmptyNode {})).collect();
     let voters: BTreeSet<u64> = members.keys().copied().collect();
-    let payload = EntryPayload::Membership(Membership::new(vec![voters], members));
-    LogRecord::from_entry(&Entry { log_id: log_id(0, 0, 0), payload })
+    Membership::new(vec![voters], members)
 }

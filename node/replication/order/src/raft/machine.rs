@@ -88,6 +88,32 @@ impl StateMachine {
         Ok(Self(Arc::new(MachineInner { directory, chain, log, end, state, saving })))
     }
 
+    /// Completes an installation that a crash has interrupted. openraft purges the entries that a leader's pointer
+    /// covers without waiting until the pointer is saved, and cannot start with the purge alone.
+    pub(crate) fn complete_installation(&self, membership: StoredMembership) -> io::Result<()> {
+        let inner = &self.0;
+        let unsaved = inner.log.purged().filter(|purged| Some(*purged) > self.pointer_id());
+        let Some(last) = unsaved else { return Ok(()) };
+        let meta = SnapshotMeta {
+            last_log_id: Some(last),
+            last_membership: membership,
+            snapshot_id: last.to_string(),
+        };
+        pointer::write(&inner.directory, &inner.chain, &meta)?;
+        inner.state.lock().set_pointer(meta.clone());
+        self.apply_pointer(&meta);
+        Ok(())
+    }
+
+    /// Counts the entries that a saved pointer covers as applied.
+    fn apply_pointer(&self, meta: &SnapshotMeta) {
+        let mut state = self.0.state.lock();
+        state.applied = meta.last_log_id;
+        state.membership = meta.last_membership.clone();
+        let index = meta.last_log_id.map_or(0, |id| id.index);
+        self.0.end.send_replace(Position(index));
+    }
+
     pub(crate) fn watch_end(&self) -> watch::Receiver<Position> {
         self.0.end.subscribe()
     }
@@ -214,11 +240,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         _pointer: Box<SnapshotPointer>,
     ) -> Result<(), StorageError> {
         self.save_pointer(meta.clone()).await?;
-        let mut state = self.0.state.lock();
-        state.applied = meta.last_log_id;
-        state.membership = meta.last_membership.clone();
-        let index = meta.last_log_id.map_or(0, |id| id.index);
-        self.0.end.send_replace(Position(index));
+        self.apply_pointer(meta);
         Ok(())
     }
 

@@ -269,6 +269,33 @@ async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders()
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_member_starts_after_a_crash_between_a_purge_and_its_pointer() {
+    let (mut cluster, leader) = Cluster::settled().await;
+    let victim = (leader + 1) % 3;
+    cluster.kill(victim).await;
+    let covered = append_surely(&cluster.view(leader), &batch(2, 1, 1)).await;
+    let leaders_node = cluster.nodes[usize::from(leader)].as_ref().unwrap();
+    let purged = leaders_node.member.as_ref().unwrap().log.id_at(covered.0).unwrap();
+
+    let directory = cluster.config(victim, true).directory;
+    let mark = HighWaterMark::open(&high_water::path(&directory), CHAIN).unwrap();
+    let log = RaftLog::open(&directory, CHAIN, SMALL.sizes, mark).unwrap();
+    log.purge_and_recycle(purged).unwrap();
+    drop(log);
+    cluster.start(victim, true).await;
+
+    // With two of three running, its vote and its acknowledgements are needed.
+    let next = append_surely(&cluster.view(leader), &batch(3, 1, 1)).await;
+    reach(&cluster.view(victim), next).await;
+    cluster.kill(leader).await;
+    let last = append_surely(&cluster.view(victim), &batch(4, 1, 1)).await;
+    let read = read_up_to(&cluster.view(victim), covered, last, usize::MAX).await;
+    assert!(read.contains(&Ordered { position: next, batch: batch(3, 1, 1) }));
+    assert_eq!(cluster.recoveries[usize::from(victim)].get(), 0);
+    cluster.stop().await;
+}
+
 /// With the real clock: a paused one would wait for the work in the background.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stop_waits_for_work_in_the_background_and_lets_none_begin() {
