@@ -78,6 +78,8 @@ pub(super) fn open(
     let in_blocks = config.in_blocks.unwrap_or_default().0;
     let is_whole = loss.is_none() && last.map_or(0, |last| last.index) >= in_blocks;
     prepare_log(config, &log, recorded, lost_entry).map_err(|error| io_error(directory, error))?;
+    // After the comparison with the record, to which the purged entries would count as lost.
+    complete_purge(&log, machine.pointer_id()).map_err(|error| io_error(directory, error))?;
     let is_independent = config.in_blocks.is_none();
     // A missing record does no harm if nothing can have been lost (a first start), if the log shows no loss and
     // reaches the blocks, or if no block needs its entries.
@@ -227,6 +229,16 @@ fn prepare_log(
     // single validator with a complete log keeps leading: no other member can have entries that it lacks.
     if config.validators > 1 || lost_entry.is_some() {
         log.forget_own_election(node_of(config.me));
+    }
+    Ok(())
+}
+
+/// Purges a log that ends before its pointer, but in a later term. A crash during the pointer's installation leaves
+/// it, and the leader's next entry would not continue it. openraft purges such a log only if its term is not later.
+fn complete_purge(log: &RaftLog, pointer: Option<LogId>) -> io::Result<()> {
+    let (Some(last), Some(pointer)) = (log.last(), pointer) else { return Ok(()) };
+    if last.index < pointer.index && last.leader_id > pointer.leader_id {
+        log.purge_and_recycle(pointer)?;
     }
     Ok(())
 }

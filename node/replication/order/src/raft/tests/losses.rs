@@ -296,6 +296,28 @@ async fn a_member_starts_after_a_crash_between_a_purge_and_its_pointer() {
     cluster.stop().await;
 }
 
+/// openraft completes this purge itself, unless the log ends in a later term than the pointer.
+#[tokio::test]
+async fn a_start_purges_a_log_of_a_later_term_that_ends_before_its_pointer() {
+    let mut cluster = Cluster::new(1).await;
+    let config = cluster.config(0, true);
+    cluster.kill(0).await;
+    let covered = log_id(7, 1, 100);
+    let opened = directory::open(&config, SMALL.sizes).unwrap();
+    let next = opened.log.last().unwrap().index + 1;
+    put(&opened.log, next..next + 3, 8);
+    let meta = SnapshotMeta { last_log_id: Some(covered), ..SnapshotMeta::default() };
+    pointer::write(&config.directory, &CHAIN, &meta).unwrap();
+    drop(opened);
+
+    for _start in 0..2 {
+        let opened = directory::open(&config, SMALL.sizes).unwrap();
+        assert_eq!(opened.log.last(), Some(covered));
+        assert_eq!(opened.log.purged(), Some(covered));
+        assert_eq!(opened.loss, None);
+    }
+}
+
 /// With the real clock: a paused one would wait for the work in the background.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stop_waits_for_work_in_the_background_and_lets_none_begin() {
