@@ -136,6 +136,7 @@ impl ReadResults {
             At { height: PINNED_HEIGHTS.with(|pinned| pinned.selected.get()), found: response }
         });
         let At { height, found: response } = computing.await;
+        // A body above the limit becomes `None`, which is reported below. It is not signed as an absence.
         let body = match response.status() {
             StatusCode::OK => to_bytes(response.into_body(), RESULT_BYTES_MAX).await.ok(),
             StatusCode::NOT_FOUND => return Ok(At { height, found: None }),

@@ -75,6 +75,7 @@ impl FileWatcher {
                 });
                 match poll.await {
                     Ok(watcher) => self = watcher,
+                    // The poll has panicked, or the runtime is stopping. The watcher was moved into it, and is gone.
                     Err(_) => return,
                 }
             }

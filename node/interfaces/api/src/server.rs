@@ -183,6 +183,7 @@ pub async fn serve(
         // Upgraded connections run in other tasks, and hold a sender of this channel.
         all_closed.recv().await
     };
+    // After a timeout, dropping `connections` aborts the tasks that still run.
     let _ = timeout(serving.limits.shutdown_timeout, draining).await;
 }
 

@@ -204,6 +204,7 @@ pub fn read_history(
     let mut reader = HistoryReader::new(query, as_of);
     let mut transactions = Vec::new();
     for (index, place) in places.iter().enumerate() {
+        // `index` is at least 1 in this branch: `range.most` is at least 2, and no bytes are read before the first row.
         if index + 1 == range.most || reader.bytes > PAGE_BYTES_MAX {
             return Ok(Some(HistoryPage { transactions, continue_after: Some(places[index - 1]) }));
         }

@@ -63,6 +63,7 @@ impl<T> Prominent<T> {
             let filter = format!(r#"{path} = "{class}""#);
             let newest =
                 search(Search { filter: &filter, newest_first: true, most: NEWEST_PER_CLASS + 1 })?;
+            // If the search has given up, the class is shown with its oldest statement alone.
             let mut statements = newest.unwrap_or_default();
             // The search has asked for one statement more than is shown. Its last result is either the oldest or
             // surplus, so the oldest replaces it in both cases.

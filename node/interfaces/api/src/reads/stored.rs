@@ -215,6 +215,7 @@ impl Output {
 
     /// The number of shares.
     pub fn amount(&self) -> u128 {
+        // The schema allows only 1 to 20 digits, so the amount of a committed transaction always parses.
         self.amount.parse().unwrap_or_default()
     }
 }

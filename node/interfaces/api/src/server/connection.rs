@@ -102,6 +102,7 @@ impl ConnectionHandler {
                         tracing::trace!(target: LOG_TARGET, %error, "a TLS handshake failed");
                         return;
                     }
+                    // The handshake has timed out.
                     Err(_) => return,
                 }
             }

@@ -95,6 +95,7 @@ fn read_asset(
     let asset = present_asset(query, first_place, None, as_of)?.value;
 
     let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
+    // The creation is a transaction of the asset, so the list is never empty.
     let last_place =
         query.transactions_along(&id, &newest)?.first().copied().unwrap_or(first_place);
     let last = StoredTransaction::read(query, last_place, None)?;

@@ -250,6 +250,7 @@ fn render_proven_header(block: &Block, query: &Query) -> String {
     let validators = query.validators_at(header.height);
     let mut signatures = Vec::new();
     for (index, signature) in &certificate.signatures {
+        // The certificate of a stored block was verified against these validators, so every index is among them.
         let Some(validator) = validators.validators().get(usize::from(*index)) else { continue };
         // The members sign the block of a recovery with their member keys.
         let key = if is_recovery(header) { validator.member_key } else { validator.consensus_key };

@@ -45,7 +45,7 @@ pub(crate) struct ErasureServices {
 }
 
 impl Api {
-    /// Enables the routes for erasures. Until then they answer 404.
+    /// Enables the routes for erasures. Until then they answer 404. Only the first call has an effect.
     pub fn erase_with(&self, eraser: Arc<Eraser>, confirmers: Arc<dyn Confirmers>) {
         let _ = self.erasures.set(ErasureServices { eraser, confirmers });
     }

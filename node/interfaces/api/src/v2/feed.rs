@@ -77,7 +77,8 @@ async fn get_feed(
     Ok(with_height(height, ([(header::CONTENT_TYPE, "application/octet-stream")], page)))
 }
 
-/// Encodes a page as if the chain ended at `to`. The returned height is that of the tip, also if `to` is lower.
+/// Encodes a page as if the chain ended at `to`. The returned height becomes the header `Cairn-Height`. It is that of
+/// the tip, also if `to` is lower: a client reads the end of the page's chain from the block header in the page.
 fn read_page(
     query: &Query,
     from: Height,

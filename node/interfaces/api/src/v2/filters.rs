@@ -36,6 +36,8 @@ pub(super) struct ByContent {
     filter: Option<String>,
     /// Only rows of assets of this class
     class: Option<String>,
+    // A further issue is a later transaction that adds shares to an asset. A signer of the CREATE matches all rows of
+    // the asset. A key that has signed only a further issue matches only the rows of that transaction.
     /// Only rows of assets whose CREATE this key has signed, and of further issues that it has signed
     issuer: Option<schema::KeyOrAddress>,
 }

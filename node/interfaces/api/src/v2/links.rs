@@ -49,7 +49,7 @@ enum BodyFailures {
 }
 
 impl Api {
-    /// Enables the routes for links and moves. Until then they answer 404.
+    /// Enables the routes for links and moves. Until then they answer 404. Only the first call has an effect.
     pub fn link_with(&self, linker: Arc<Linker>) {
         let _ = self.linker.set(linker);
     }

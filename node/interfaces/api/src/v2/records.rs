@@ -251,6 +251,8 @@ impl RevisionsRequest {
                 next_cursor = Some(cursor.encode(&self.scope));
                 break;
             }
+            // Revisions are numbered without gaps, and `numbers` ends at or before the last revision at `as_of`. So the
+            // entry exists, and the `else` is never reached.
             let Some(entry) = query.series_entry(Series::Revisions(self.record), number, as_of)?
             else {
                 break;
