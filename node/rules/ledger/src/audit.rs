@@ -187,6 +187,7 @@ impl Audit {
         for (output, row) in &changes.created {
             self.rows.outputs.insert(*output, OutputState::Unspent(row.clone()));
         }
+        // The state keeps an entry of the registry as a spent output, whose spender is the value.
         for (output, spender) in changes.spent.iter().chain(&changes.entries) {
             self.rows.outputs.insert(*output, OutputState::Spent(*spender));
         }

@@ -129,6 +129,7 @@ impl Class {
             sealed: data.optional_list("sealed", SEALED_FIELDS_MAX, SealedField::read)?,
             name: read_name(data.required("name")?)?,
             version: read_version(data.required("version")?)?,
+            // Without administrators the threshold is 1, which no signers reach.
             threshold: threshold.unwrap_or(administrators.len().max(1)),
             administrators,
             issuers: data.required("issuers")?.keys(CLASS_KEYS_MAX)?,
@@ -209,7 +210,8 @@ impl Class {
         schema.check_except(document, ROOT, &envelopes, rules, meter)
     }
 
-    /// Whether it has rules for every transaction of an asset. Such an asset only moves between shards.
+    /// Whether it has rules for every transaction of an asset. Only a shard enforces them too, so such an asset cannot
+    /// move to any other ledger.
     pub fn restricts_transfers(&self) -> bool {
         let seals_metadata = self.sealed.iter().any(|sealed| sealed.field.starts_with("metadata"));
         seals_metadata || self.salted || self.metadata_schema.is_some()

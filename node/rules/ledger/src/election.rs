@@ -169,6 +169,7 @@ pub(crate) fn check_vote(
         let row = match view.output(&ballot) {
             OutputState::Unspent(row) => row,
             OutputState::Spent(_) => continue,
+            // The asset has fewer outputs than there are voters, so it is not an election.
             OutputState::Unknown => return Ok(()),
         };
         match electorate.voters.iter().find(|voter| is_ballot_of(voter, row)) {

@@ -186,6 +186,7 @@ impl RaftSnapshotBuilder<TypeConfig> for StateMachine {
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         let meta = {
             let state = self.0.state.lock();
+            // The log may lack the released entry, because the saved pointer covers it. That pointer then stays.
             let last = self.0.log.id_at(state.released).max(state.pointer_id());
             SnapshotMeta {
                 last_log_id: last,

@@ -159,6 +159,7 @@ impl Service for RaftService {
                 check_may_follow(member, from)?;
                 let ids = request.entries.iter().map(|entry| entry.log_id);
                 divergence::check(member, &request.vote, ids.chain(request.prev_log_id))?;
+                // A leader of an earlier term is no contact: its messages must not delay an election.
                 if request.vote.leader_id.term >= current_term {
                     member.leader_contact.record(from);
                 }

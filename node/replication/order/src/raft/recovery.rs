@@ -207,6 +207,7 @@ impl<E: Copy + Ord> Recovery<E> {
     /// `n - m + 1`: so many other members include a member of each majority that this member was
     /// part of.
     fn overlap(&self) -> usize {
+        // The minimum matters only for a group of one member, which has nobody to ask.
         (self.others + 2 - self.majority).min(self.others)
     }
 

@@ -224,6 +224,7 @@ impl Inquiry {
             // vote changes nothing for the candidate, because its election is over.
             let longest_log = log_id(NUMBER_MAX, 0, NUMBER_MAX);
             let answer = self.member.raft.vote(VoteRequest::new(newest, Some(longest_log))).await;
+            // openraft rejects every vote during its lease of a leader. The next round tries again.
             if !answer.is_ok_and(|answer| answer.vote_granted) {
                 return;
             }

@@ -194,6 +194,7 @@ impl Segment {
         from: usize,
     ) -> impl Iterator<Item = SegmentRecord> + 'a {
         let marker = MARKER.to_be_bytes();
+        // The offsets at which a whole record header still fits.
         let starts = bytes.get(from..bytes.len().saturating_sub(RECORD_HEADER_BYTES - 1));
         memchr::memchr_iter(marker[0], starts.unwrap_or_default())
             .map(move |offset| from + offset)

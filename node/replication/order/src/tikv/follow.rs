@@ -315,7 +315,8 @@ impl Follower<'_> {
         let SharedState { keys, view, .. } = self.shared;
         self.blocks_beyond_log = None;
         let floor = retention::read_floor(&**keys).await?;
-        // The last slot that begins at `released + 1` or earlier.
+        // The last slot above the floor that begins at `released + 1` or earlier. The range is empty if the floor is
+        // beyond the released position, and the view then restarts after the floor.
         let last_pair = keys.last_pair(slot::key(floor + 1), slot::key(released + 2)).await?;
         let mut end = floor;
         let mut term = UNKNOWN_TERM;

@@ -49,7 +49,8 @@ impl Decimals {
         shares.try_into().map_err(|_| AmountError::TooLarge)
     }
 
-    /// A number of shares with all decimal places, such as `12.500`. It may have a sign.
+    /// A number of shares with all decimal places, such as `12.500`. It may have a sign. A text that is no integer is
+    /// returned unchanged.
     pub fn text(self, shares: impl ToString) -> String {
         let shares = shares.to_string();
         let places = usize::from(self.0);

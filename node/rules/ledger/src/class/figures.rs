@@ -120,7 +120,7 @@ fn parse_time(text: &str, protocol: Protocol) -> Option<i64> {
     let (clock, zone) = text.split_at(text.find(['Z', 'z', '+', '-'])?);
     let mut clock = clock.to_owned();
     let mut zone = zone.to_owned();
-    // The shorter forms are completed to those of RFC 3339.
+    // The shorter forms are completed to those of RFC 3339. Outside ASCII, `insert` could split a character.
     if protocol.has_living_registers() && text.is_ascii() {
         if clock.len() == "18:00".len() {
             clock.push_str(":00");
@@ -133,6 +133,7 @@ fn parse_time(text: &str, protocol: Protocol) -> Option<i64> {
     }
     let offset_minutes = parse_zone(&zone)?;
     let (clock, fraction) = clock.split_once('.').unwrap_or((&clock, "0"));
+    // RFC 3339 allows 60 seconds, for a leap second.
     let [hours @ ..24, minutes @ ..60, seconds @ ..=60] = parse_numbers(clock, ':', [2, 2, 2])?
     else {
         return None;

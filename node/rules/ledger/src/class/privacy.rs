@@ -80,6 +80,8 @@ impl SealedField {
             value = member;
             let version = value.get("sealed").and_then(Value::as_str);
             let is_envelope = version.is_some_and(|version| version.starts_with("cairn/"));
+            // The path cannot be followed into a value that is no object, such as an array. That value is refused
+            // below, because it is no envelope.
             if is_envelope || value.as_object().is_none() {
                 break;
             }
@@ -111,7 +113,9 @@ pub(super) fn find_envelopes<'s, 'v>(
 
 /// Checks the shape of an envelope, and returns its readers. Only a reader can tell whether its slot opens.
 fn read_envelope(envelope: Field<'_>) -> Result<Vec<PublicKey>, Refusal> {
+    // A value is padded to at least 64 bytes, and AES-GCM adds a tag of 16. See `docs/reference/sealing.md`.
     const CIPHERTEXT_BYTES_MIN: usize = 80;
+    // HPKE's `enc` and the field key have 32 bytes each, and the tag has 16.
     const WRAPPED_KEY_BYTES: usize = 80;
     let malformed = || envelope.must_be("an envelope");
     envelope.only(&["sealed", "key_hash", "ciphertext", "readers", "check"])?;

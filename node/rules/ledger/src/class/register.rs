@@ -57,8 +57,8 @@ pub struct RegisterRules {
     pub conserved_field: Option<String>,
 }
 
-/// The authority of a class. Its keys are those of the current version. Over an asset it has the powers that both the
-/// current version and the asset's own list.
+/// The authority of a class. Its keys are those of the current version. It has a power over an asset only if the
+/// current version and the asset's own version both list that power.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -256,7 +256,8 @@ impl RegisterRules {
         })
     }
 
-    /// Checks that the erased form of an asset has room for its unique values and its figures.
+    /// Checks that the erased form of an asset has room for its unique values and its figures, and that a class of
+    /// records has no figures.
     pub(crate) fn check_room(&self, unique: &[String], field: Field<'_>) -> Result<(), Refusal> {
         let has_figures = self.expires_field.is_some() || self.conserved_field.is_some();
         if has_figures && self.records {

@@ -290,6 +290,7 @@ impl Schema {
                 let others =
                     node.pattern_properties.iter().map(|(_, id)| *id).chain(node.additional);
                 for (name, id) in named.chain(others.map(|id| ("*", id))) {
+                    // A schema may refer to itself, so each node is followed only on the first path that reaches it.
                     if visited.insert(id) {
                         members.entry(name).or_default().push(id);
                     }

@@ -91,6 +91,7 @@ fn fold_looks(text: &str) -> Option<String> {
             || !(character.is_control() || is_in_ranges(unicode::INVISIBLE, *character))
     };
     let lower: String = text.chars().filter(is_kept).nfkc().flat_map(char::to_lowercase).collect();
+    // Lower case keeps two differences that upper case lacks: `ß` is `SS` there, and both sigmas are `Σ`.
     let folded: String = lower.replace('ß', "ss").replace('ς', "σ").nfkc().collect();
     let form = Vec::from_iter(folded.split_whitespace()).join(" ");
     (!form.is_empty()).then_some(form)

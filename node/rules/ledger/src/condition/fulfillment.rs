@@ -134,7 +134,7 @@ impl Fulfillment {
         }
     }
 
-    /// Fulfils `condition` by signing `message` with as few of `keys` as the condition requires.
+    /// Fulfils `condition` by signing `message` with those of `keys` that [`Self::with`] chooses.
     /// `None` when they do not suffice.
     pub fn sign(condition: &Condition, message: &[u8], keys: &[&SigningKey]) -> Option<Self> {
         Self::signed_by(condition, message, keys)
@@ -152,7 +152,8 @@ impl Fulfillment {
         })
     }
 
-    /// Fulfils `condition` with as few signatures as it requires. `None` when too few keys have one.
+    /// Fulfils `condition`. Of each threshold it takes the first subconditions that can be fulfilled, and only as many
+    /// as are needed. `None` when too few keys have a signature.
     pub fn with(
         condition: &Condition,
         signature_of: &mut dyn FnMut(&PublicKey) -> Option<[u8; 64]>,

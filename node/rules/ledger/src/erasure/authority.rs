@@ -26,9 +26,10 @@ pub struct Request<'a> {
 }
 
 impl Registry<'_> {
-    /// The version of a class whose rule decides whether the transactions of an asset, or a handover, are erased on this
-    /// ground. An acceptance does not change the period of retention, because validators record it when they store a
-    /// block.
+    /// The version of a class whose rule decides whether the transactions of an asset are erased on this ground.
+    /// `asset` may also be a *handover* to a custodian, which names a version itself. If the owners of a record have
+    /// accepted a later version, that version decides. It does not decide on retention, because validators record that
+    /// period when they store a block.
     pub fn erasing_class(
         &mut self,
         view: &View,

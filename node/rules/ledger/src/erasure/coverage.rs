@@ -124,7 +124,9 @@ impl Erasure {
                 if targets.peek().is_none() {
                     return Err(Uncovered::NotNamed);
                 }
-                // A copy that claims no asset goes with the CREATE that it repeats.
+                // A copy that claims no asset goes with the CREATE that it repeats. An election needs no class, so the
+                // asset does not matter for it. `before_ms` limits only the original, and its copies are covered in any
+                // block.
                 let is_covered = self.ground == Ground::Election
                     || targets.any(|target| target.asset == asset.unwrap_or(target.transaction));
                 if is_covered { Ok(()) } else { Err(Uncovered::OtherAsset) }

@@ -146,6 +146,7 @@ impl Erasure {
             if ground != Ground::Owner {
                 target.outputs.clear();
             }
+            // A comma separates the targets.
             let bytes = target.to_value().to_string().len() + 1;
             match erasures.last_mut() {
                 Some(last) if bytes <= room && last.targets.len() < ERASURE_TARGETS_MAX => {

@@ -31,7 +31,8 @@ pub struct Mark {
     pub time_ms: u64,
 }
 
-/// The hashes over erased data that a replay needs.
+/// The hashes over erased data that a replay needs. `body_hash` and `member_hash` are those of the `Parsed`
+/// transaction, and `unique` has the keys of its unique values in the registry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeptHashes {
     #[serde(skip_serializing_if = "Option::is_none")]

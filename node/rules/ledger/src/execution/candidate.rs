@@ -93,6 +93,7 @@ pub fn replayed(
 pub(crate) fn restore_erased(block: &Block, mut candidates: Vec<Candidate>) -> Vec<Candidate> {
     let mut has_erased_refusal = false;
     for (index, _) in block.marks() {
+        // An invalid erased form of a committed transaction stays refused, so the replay contradicts the header.
         if let Some(certified) = certified_candidate(block, index as usize) {
             has_erased_refusal |= certified.admitted().is_none();
             candidates[index as usize] = certified;

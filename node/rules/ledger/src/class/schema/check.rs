@@ -68,6 +68,7 @@ pub(super) fn check_value(
     match checked {
         Ok(()) => Ok(()),
         Err(Stop::Refused(refusal)) => Err(*refusal),
+        // `Unfit` does not occur here, because the check of the root is no trial.
         Err(Stop::Unfit | Stop::Exhausted) => {
             let why = "takes too many steps to check: the schema of the class has too many alternatives, or an endless reference";
             Err(Rule::ClassSchema.at(name, why))
@@ -294,6 +295,7 @@ impl SchemaCheck<'_> {
         let bytes = value.as_str().map_or(0, str::len) + number.map_or(0, Number::precision);
         self.budget.take(3 + bytes / 64)?;
         let order = if let Some(count) = count {
+            // The limit of a count was read as a `u32`, so `in_units` does not fail.
             (count as u128).cmp(&bound.limit.in_units(0).unwrap_or_default())
         } else if measure == Measure::Number
             && let Some(number) = number

@@ -62,6 +62,7 @@ impl Number {
     /// Whether dividing it by a positive number of at most 18 digits gives an integer.
     pub(super) fn is_multiple_of(&self, divisor: &Self) -> bool {
         let Ok(zeros) = usize::try_from(self.exponent - divisor.exponent) else {
+            // Its last digit is at a finer place than that of the divisor, so it is a multiple only if it is zero.
             return self.digits.is_empty();
         };
         let modulus: u128 = divisor.digits.parse().expect("the reader has checked the divisor");

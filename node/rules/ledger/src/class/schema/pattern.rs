@@ -222,6 +222,7 @@ fn holds(assertion: Assertion, text: &[char], position: usize, tables: &[Vec<boo
         Assertion::Start => position == 0,
         Assertion::End => position == text.len(),
         Assertion::Boundary { is_positive } => {
+            // At position 0 the index wraps beyond the text, which counts as no word character.
             let is_boundary = is_word(position.wrapping_sub(1)) != is_word(position);
             is_boundary == is_positive
         }

@@ -494,6 +494,7 @@ fn small_number(value: &Value<'_>) -> Option<f64> {
 fn read_divisor(field: Field<'_>) -> Result<Number, Refusal> {
     if let Value::Number(digits) = field.value {
         let divisor = Number::of_json(digits);
+        // `Number::is_multiple_of` relies on both conditions.
         if divisor.is_positive() && divisor.precision() <= 18 {
             return Ok(divisor);
         }
