@@ -122,7 +122,8 @@ impl Trust {
     pub fn to_json(&self) -> String {
         let mut genesis: serde_json::Value =
             serde_json::from_str(&self.genesis.to_json()).expect("a genesis writes JSON");
-        // Verifiers execute no block, and refuse this field.
+        // Only a genesis from `Genesis::without_later_protocol` has this field. Verifiers execute no block, so they do
+        // not need it, and they refuse it.
         genesis
             .as_object_mut()
             .expect("a genesis is an object")
@@ -201,6 +202,7 @@ impl Trust {
     /// # Errors
     /// When the file has another block at that height.
     pub fn check(&self, header: &Header) -> Result<(), TrustError> {
+        // `reference` hashes the header, so it is called only at a height that the file names.
         let is_named = self.blocks().any(|block| block.height == header.height);
         if is_named { self.check_block(header.reference()) } else { Ok(()) }
     }

@@ -135,7 +135,7 @@ pub fn approval_on(current: Protocol, chain: ChainId, protocol: u16, member: &dy
     sign_statement(&data, &metadata, &Deterministic(member))
 }
 
-/// A key without the entropy that it may have for its signatures.
+/// Signs without the random bytes that a key may add to its signatures, so that an approval always has the same id.
 struct Deterministic<'a>(&'a dyn Sign);
 
 impl Sign for Deterministic<'_> {

@@ -73,6 +73,7 @@ impl ValidatorSet {
     /// Reads the binary form of another ledger's validators, which count as its founders.
     pub fn read(reader: &mut Reader<'_>, chain: ChainId) -> Result<Self, DecodeError> {
         let is_tagged = reader.raw(TAG.len())? == TAG;
+        // A name that is not UTF-8 gets replacement characters here, which `Self::new` refuses.
         let mut validators = Vec::new();
         for _ in 0..reader.count(VALIDATORS_MAX)? {
             validators.push(Validator {
@@ -82,6 +83,7 @@ impl ValidatorSet {
                 power: reader.u64()?,
             });
         }
+        // `Self::new` sorts the validators, so without this check it would accept other bytes for the same set.
         if !is_tagged || !validators.is_sorted_by_key(|validator| &validator.name) {
             return Err(reader.malformed());
         }

@@ -114,6 +114,7 @@ impl Meter {
     /// Counts the reading of a version of a class, unless that is counted already.
     pub(crate) fn add_class(&mut self, key: OutputReference, steps: usize) {
         if self.classes.insert(key) {
+            // The key is a hash already. A sum of such hashes does not depend on the order in which classes are read.
             let hash = key.transaction.0.first_chunk().expect("a key has 32 bytes");
             self.count.classes_fingerprint =
                 self.count.classes_fingerprint.wrapping_add(u64::from_be_bytes(*hash));

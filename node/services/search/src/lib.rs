@@ -105,6 +105,7 @@ pub struct Search {
     store: Arc<dyn StoreReader>,
     /// Without an index, a search reads all blocks, unless searches are off.
     index: Option<Index>,
+    /// Set if searches are off: see [`Search::switched_off`]. There is no index then.
     off: Option<SearchOff>,
 }
 

@@ -79,6 +79,7 @@ impl<'a> Transaction<'a> {
         self.id
     }
 
+    /// Whether its data is erased. Of committed transactions, only an erased form has the member `erased`.
     pub(super) fn is_erased(&self) -> bool {
         self.json.get("erased").is_some()
     }

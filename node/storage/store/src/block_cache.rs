@@ -39,6 +39,8 @@ impl BlockCache {
     /// free them without its lock.
     pub(super) fn put(&mut self, block: Arc<Block>) -> Vec<Arc<Block>> {
         let mut evicted = Vec::new();
+        // A cached block of this height stays, and `get` makes it the most recently used one. A store that rewrites a
+        // block has to remove it from the cache.
         if self.get(block.header.height).is_some() {
             return evicted;
         }

@@ -44,6 +44,7 @@ pub(super) struct FirstCollector {
     pub(super) from: Option<Position>,
     /// Skips documents outside these packed places.
     pub(super) places: RangeInclusive<u64>,
+    /// The number of documents to keep. Further ones are only counted.
     pub(super) most: usize,
 }
 

@@ -52,6 +52,7 @@ impl IndexDocument {
 
 pub(super) struct Writer {
     index: Index,
+    /// Lists, merges and commits the finished segments. It gets no single documents.
     segments: IndexWriter<IndexDocument>,
     /// The segment that takes documents. An idle index has none, and so no buffers.
     open: Option<OpenSegment>,
