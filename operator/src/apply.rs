@@ -1,7 +1,7 @@
-//! Writes the steps of a plan to the API server, in order. No other module writes objects. An
-//! object that the API server refuses or does not answer holds up only what depends on it; any other
-//! failure ends the pass. Repeating a step has no further effect, so the operator may stop after any
-//! of them.
+//! Writes the steps of a plan to the API server, in order. No other module writes objects. A step that is
+//! refused or meets a name conflict holds up only what depends on it. So does an unanswered apply, which also holds up
+//! the other applies of its kind. Any other failure ends the pass. Repeating a step has no further effect, so the
+//! operator may stop after any of them.
 //!
 //! Patches are built with `json!`, because they are not whole objects.
 
@@ -49,7 +49,7 @@ pub enum ApplyError {
         /// A clause that names the owner, such as "belongs to the Deployment web".
         owner: String,
     },
-    /// The API server rejects the object: the spec has to change.
+    /// The API server rejects the object as it is, or cannot call an admission webhook for it.
     #[error("the API server rejects {object}: {message}")]
     Refused {
         /// The kind and the name of the object, such as `Service demo-api`.
@@ -446,8 +446,7 @@ fn is_uid_conflict(status: &Status) -> bool {
     status.is_conflict() && status.message.contains("UID")
 }
 
-/// Classifies an error of the API server: `Refused` if only a change of the spec helps, else
-/// `Transient`.
+/// Classifies an error of the API server. The class decides whether the pass goes on with the other steps.
 fn classify(object: &str, error: kube::Error) -> ApplyError {
     let object = object.to_owned();
     match error {

@@ -157,6 +157,7 @@ impl Cache {
         let cached = self.lock().objects.get(name).cloned().unwrap_or_default();
         let mut objects = Vec::new();
         for ((watched, name), object) in cached {
+            // `put` has made the body from a JSON value, so it can be parsed.
             if let Ok(value) = serde_json::from_str(&object.body) {
                 objects.push(WatchedObject { watched, name, value });
             }

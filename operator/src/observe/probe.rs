@@ -187,6 +187,7 @@ async fn get(
 
 /// Makes a report from the responses of `/status` and `/identity`.
 fn merge(status: JsonObject, identity: JsonObject) -> ProbeResult {
+    // `/identity` has this field beside those of `NodeIdentity`, which is released and can get no new field.
     let newest_protocol = identity.get("newest_protocol").and_then(Value::as_u64);
     let newest_protocol = newest_protocol.and_then(|number| u16::try_from(number).ok());
     Ok(NodeReport {

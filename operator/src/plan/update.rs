@@ -140,7 +140,7 @@ fn choose_next_change<'a>(
 fn begin(input: &PlanInput<'_>, change: &PendingChange, changes: &[PendingChange]) -> UpdatePlan {
     let target = &change.validator;
     if let Err(obstacle) = check_approval(input, changes).and_then(|()| check_stop(input, target)) {
-        // A change that has begun stays recorded until its validator is ready again.
+        // If an earlier change of this target has begun, it stays recorded until the target is ready again.
         let begun = input.recorded_operation().filter(|operation| operation.target == *target);
         return UpdatePlan {
             steps: vec![],
@@ -175,7 +175,8 @@ fn check_approval(input: &PlanInput<'_>, changes: &[PendingChange]) -> Result<()
     Err(Explanation::new(Reason::AwaitingApproval, message))
 }
 
-/// Takes the next action of the recorded change, if its target may be stopped.
+/// Takes the next action of the recorded change, if its target may be stopped. It asks for no approval, because
+/// [`begin`] has checked that before it recorded this same change.
 fn advance(
     input: &PlanInput<'_>,
     operation: &OperationStatus,

@@ -22,6 +22,7 @@ thread_local! {
 
 /// Compresses a value. The result is at most one byte longer than the value.
 pub fn pack(value: &[u8]) -> Vec<u8> {
+    // Compression must save more than the four bytes of the length. A value that cannot be compressed stays plain.
     if value.len() >= COMPRESSED_BYTES_MIN
         && let Ok(length) = u32::try_from(value.len())
         && let Ok(frame) = compress(value)

@@ -9,7 +9,8 @@ use super::TikvStore;
 use crate::{StoreError, StoreReader, certified};
 
 impl TikvStore {
-    /// A certificate does not suffice: a block of a branch that a recovery gave up has one too.
+    /// Stores a peer's copy of a block that is not absent. The copy is compared with the id that the stored chain
+    /// names, if that is known, because a block of a branch that a recovery gave up has a certificate too.
     pub(super) fn replace_block(&self, block: &Block) -> Result<(), StoreError> {
         certified::check(block, self.blocks.genesis())?;
         let height = block.header.height;
