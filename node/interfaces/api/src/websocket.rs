@@ -236,6 +236,7 @@ impl StreamConnection {
             while let Some(Ok(_)) = self.socket.recv().await {}
             Ok::<(), axum::Error>(())
         };
+        // A failed or slow handshake is ignored, because the socket is dropped next.
         let _ = timeout(CLOSE_TIMEOUT, handshake).await;
     }
 }

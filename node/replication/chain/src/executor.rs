@@ -218,6 +218,8 @@ impl Executor {
         certificate: Certificate,
     ) -> Result<StoredBlock, CommitError> {
         let id = header.id();
+        // The header needs no `check_header` here. The votes decide only a block that this validator has built or found
+        // valid, perhaps before a restart, and the machine has checked that a certified block follows the tip.
         // The verdict is not needed: `store_valid` fails unless the block is among the valid ones now.
         self.validate(id, header)?;
         self.store_valid(id, header, certificate)

@@ -151,6 +151,7 @@ impl Repair {
             } else if stored > 0 {
                 *has_failed = false;
             }
+            // The same request would follow, so the next peer gets its turn.
             if stored == 0 {
                 break;
             }

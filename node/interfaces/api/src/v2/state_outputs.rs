@@ -68,6 +68,7 @@ pub(super) async fn try_list_from_state(
     };
 
     let chain = api.query.genesis().chain();
+    // `List` builds the same scope, so the state and the search index accept each other's cursors.
     let scope = CursorScope::new(chain, uri.path().trim_end_matches('/'), parameters);
     let start = match Cursor::from_parameters(parameters, &scope, None) {
         Ok(cursor) => cursor.map(PageStart::After),
@@ -81,6 +82,7 @@ pub(super) async fn try_list_from_state(
     if let Some(min_height) = cursor_height.max(parameters.min_height()?) {
         wait_until_stored(api, min_height).await?;
     }
+    // A later page is true at the cursor's height, so a certified read must name that height and not its latest one.
     if let Some(cursor_height) = cursor_height {
         certified::select_height(cursor_height)?;
     }

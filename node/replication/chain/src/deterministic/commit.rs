@@ -119,6 +119,7 @@ impl<H: Host> Chain<H> {
                 assert!(effects.is_empty(), "the machine waits for the last block");
             }
         }
+        // If the run has ended the epoch, this machine must not begin the next height. The next chain does that.
         if !self.is_over
             && let Some(last) = run.last()
         {
@@ -183,6 +184,7 @@ impl<H: Host> Chain<H> {
             metrics.block_interval.observe(previous.seconds());
         }
         metrics.height.set(value_of(header.height.0));
+        // Rounds are numbered from 0, and the metric counts how many the block took.
         metrics.rounds.observe(f64::from(block.certificate.round) + 1.0);
         metrics.block_transactions.observe(f64::from(header.transactions));
         metrics.committed.inc_by(u64::from(header.committed));

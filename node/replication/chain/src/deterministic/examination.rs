@@ -100,6 +100,8 @@ impl<H: Host> Chain<H> {
         let log_has_bodies = self.has_durable_bodies_in_log() || planted!(BatchesNotInJournal);
         // A body that a peer had to send is not in this validator's log.
         let is_fetched = self.proposals.take_fetched(&id);
+        // The body is written even while the machine does not sign. Signing may begin at this height, and a second
+        // examination no longer knows that the body was fetched.
         if (is_fetched || !log_has_bodies)
             && let Some(journal) = &mut self.signing.journal
         {

@@ -82,6 +82,7 @@ fn find_in_last_blocks(
     // The addition saturates, because a faulty validator may have signed a vote for the height `u64::MAX`.
     for height in (searched_after.saturating_add(1)..=tip).rev() {
         let Some(block) = store.block(Height(height)).ok()? else { continue };
+        // Without an index, the validator's present key was not in the set at that height.
         let Some(validator) = index_at(Height(height)) else { continue };
         let certificate = &block.certificate;
         let signed = certificate.signatures.iter().find(|(signer, _)| *signer == validator);

@@ -31,6 +31,7 @@ pub(crate) fn as_proposed<'b, 'h>(
             Outcome::Committed => None,
             Outcome::Refused(refusal) => Some(refusal.number),
         };
+        // An error means that no erasure can cover the transaction, so it is not the original of an erased one.
         let erase = |bytes: &[u8]| erased_form(bytes, outcome, common_mark).ok();
         let originals: &HashMap<_, _> = originals_by_refusal.entry(refusal).or_insert_with(|| {
             held.iter().filter_map(|bytes| Some((erase(bytes)?, *bytes))).collect()
