@@ -33,7 +33,7 @@ const SALT_TAG: &[u8] = b"cairn\xff";
 pub const PROTOCOLS: std::ops::RangeInclusive<u16> =
     Protocol::V1.number()..=Protocol::NEWEST.number();
 
-/// A validator of the initial set.
+/// A validator, of the genesis or of a later set.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Validator {
@@ -85,7 +85,8 @@ pub enum GenesisError {
 #[serde(deny_unknown_fields)]
 struct GenesisFile {
     format: u16,
-    /// Only for [`Genesis::without_later_protocol`].
+    /// Overrides the protocol in the salt, and must equal `format`. It is for a chain that earlier programs have begun
+    /// with protocol 3, because they overlook the salt: see [`Genesis::without_later_protocol`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     protocol: Option<u16>,
     name: String,

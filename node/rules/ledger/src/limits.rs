@@ -108,11 +108,10 @@ pub const NOTICES_MAX: usize = 128;
 /// How far the deadline of a move may be ahead, in milliseconds. Shares that cannot arrive stay locked that long.
 pub const MOVE_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
-/// Maximum number of transactions in a batch. A batch is the unit that is appended to the ordered
-/// log.
+/// Maximum number of transactions in a batch. A batch is the unit that the ordered log puts in order.
 pub const BATCH_TRANSACTIONS_MAX: usize = 1024;
 
-/// Maximum size of a batch, in bytes. A batch is one message and one log entry.
+/// Maximum size of a batch, in bytes. A batch is one message, and before protocol 3 also one log entry.
 pub const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
 /// Maximum number of transactions in a block.
@@ -142,7 +141,7 @@ pub const REFUSAL_BYTES_MAX: usize = 512;
 /// How far a header's time may be ahead of a validator's clock, in milliseconds.
 pub const CLOCK_DRIFT_MS_MAX: u64 = 10_000;
 
-// The registry keeps the whole text of a link.
+// The registry keeps the whole text of a link: each URL with two quotes and a comma, and 512 bytes for other fields.
 const _: () = assert!(LINK_URLS_MAX * (URL_BYTES_MAX + 3) + 512 <= DECLARATION_BYTES_MAX);
 // A batch has space for at least one transaction of the maximum size, with its length prefix.
 const _: () = assert!(TRANSACTION_BYTES_MAX + 64 <= BATCH_BYTES_MAX);

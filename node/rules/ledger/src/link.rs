@@ -150,6 +150,7 @@ impl Link {
         field.only(&[
             "name", "chain", "number", "urls", "validators", "recoveries", "height", "cap", "state", "shard", "classes",
         ])?;
+        // The greatest `number` is refused, so that every version has a next one.
         let link = Self {
             name: read_name(field.required("name")?)?,
             chain: field.required("chain")?.hash()?,

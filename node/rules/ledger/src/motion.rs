@@ -81,6 +81,7 @@ impl Motion {
         }
         field.only(&["close_class", "freeze_link", "number"])?;
         let chain = field.required("freeze_link")?.hash()?;
+        // The greatest number is refused, so that every motion has a next one.
         Ok(Self::FreezeLink { chain, number: field.required("number")?.integer(1..=u32::MAX - 1)? })
     }
 

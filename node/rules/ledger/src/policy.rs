@@ -42,6 +42,7 @@ impl Policy {
         if let Some(keys) = &mut class_makers {
             keys.sort_unstable();
         }
+        // The greatest `number` is refused, so that every policy has a next one.
         Ok(Self {
             number: data.required("number")?.integer(1..=u32::MAX - 1)?,
             classes_only: data.required("classes_only")?.boolean()?,

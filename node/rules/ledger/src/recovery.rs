@@ -11,8 +11,8 @@
 //! 1. *Approval.* A member approves a [`Document`] through its validator, which first promises to
 //!    cast no ordinary vote at that height. When more than two thirds of the power have approved,
 //!    the other validators follow by themselves.
-//! 2. *Signature.* A validator whose member has approved signs the certificate when all validators have approved, except those
-//!    that the document leaves out by name. It is then locked on that block: see [`Promise`].
+//! 2. *Signature.* A validator whose member has approved signs the certificate when all validators have approved,
+//!    except those that the document leaves out by name. It is then locked on that block: see [`Promise`].
 //!
 //! Approvals alone bind nobody to a block, so a later round replaces documents that are half
 //! approved. A later round carries forward the block of the newest lock, which may have a certificate.

@@ -86,7 +86,7 @@ pub enum Refusal {
         /// `asset` or `metadata`.
         object: &'static str,
     },
-    /// A `language` that MongoDB's text search does not support.
+    /// A `language` that MongoDB's text search does not support. Only protocol 1 refuses it.
     #[error(
         "MongoDB does not support text search for the language \"{0}\". If you do not understand this error message then please rename key/field \"language\" to something else like \"lang\"."
     )]
@@ -222,7 +222,7 @@ pub enum Refusal {
     /// The proposed key does not have 32 bytes.
     #[error("Public key should be of size 32 bytes")]
     ProposedKeySize,
-    /// A vote could conclude its election, which this version does not support.
+    /// A vote could conclude its election, which protocol 1 does not allow.
     #[error(
         "this vote could conclude the election `{election}`, and this version cannot change validators or chains yet: with it {given} of the power of {total} would be given, less than two thirds would be fine"
     )]
@@ -388,6 +388,7 @@ impl Refusal {
                  field `lang`, or use \"none\""
             );
         }
+        // The schema's refusal begins with the value. It refuses `{}` as metadata without saying what to send instead.
         if let Self::Schema { message, .. } = self
             && message.starts_with("{} is not valid")
         {

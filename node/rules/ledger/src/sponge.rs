@@ -98,6 +98,7 @@ impl BackendClosure for Finish<'_> {
         for sponges in self.0.chunks_mut(states.len()) {
             for (state, sponge) in states.iter_mut().zip(&*sponges) {
                 *state = sponge.state;
+                // The padding of SHA-3: the byte 0x06 follows the text, and the last bit of the block is set.
                 state[sponge.filled / 8] ^= 0x06 << (sponge.filled % 8 * 8);
                 state[RATE / 8 - 1] ^= 0x80 << 56;
             }

@@ -16,8 +16,8 @@ use crate::{
     transaction::{RESERVED, build::BuildError},
 };
 
-/// The members of `metadata.$cairn`, except the salt and the [idempotency key](crate::idempotency). `Deserialize` is for
-/// displays, and checks less than the rules do.
+/// The members of `metadata.$cairn`, except the salt, the [idempotency key](crate::idempotency), `motion` and the terms
+/// of registers. `Deserialize` is for displays, and checks less than the rules do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Terms {

@@ -139,6 +139,7 @@ impl Federation {
             return refuse("the consensus key was replaced once: make a new one");
         }
         let concerned = concerned_power(old, new);
+        // The larger total is the one that includes the concerned power: after an addition, and before a removal.
         let total = self.set.total_power().max(set.total_power());
         let is_smallest = concerned == 1 && self.protocol.allows_smallest_change();
         if reaches_thirds(concerned, total, 1) && !is_smallest {

@@ -53,6 +53,7 @@ impl Federation {
     /// The first block in which a proposal of this member opens an election.
     pub fn proposes_from(&self, member: &PublicKey) -> Height {
         let restored = self.proposals_restored.get(member).map_or(0, |height| height.0);
+        // Each used proposal delays `restored` by `PROPOSAL_BLOCKS`. The member may propose when it lacks all but one.
         Height(restored.saturating_sub((PROPOSALS_AT_ONCE - 1) * PROPOSAL_BLOCKS))
     }
 
@@ -92,7 +93,8 @@ impl Federation {
         for _ in 0..reader.count(VALIDATORS_MAX)? {
             proposals_restored.insert(PublicKey(reader.array()?), Height(reader.u64()?));
         }
-        // The hash of a record without a rate does not cover the tallies.
+        // While no member has used a proposal, as in protocol 2, `encode_rest` may leave the tallies out. No header
+        // would then prove them, so they must have the only values that are possible in protocol 2.
         let has_tally = |election: &Election| {
             election.shares != election.votes || !election.approvers.is_empty()
         };
@@ -169,6 +171,7 @@ impl Federation {
     /// count when that key votes. Returns the election if the vote concludes it.
     pub(super) fn count_vote(&mut self, vote: &Parsed) -> Option<Election> {
         let id = vote.asset();
+        // A vote that is committed after its election has ended changes nothing.
         let index = self.elections.iter().position(|election| election.id == id)?;
         let yes = Condition::Ed25519(PublicKey(id.0));
         let outputs = vote.outputs().iter().filter(|output| output.condition == yes);

@@ -90,6 +90,7 @@ impl Federation {
         let old = self.set.validators()[index].consensus_key;
         let is_bound =
             registration.chain == Some(self.set.chain()) || planted!(RegistrationOfAnyChain);
+        // Each protocol knows one form: the chain and the replaced key are in `asset.data` only from protocol 3 on.
         let is_valid = if rules.binds_governance_to_chain() {
             registration.is_bound_in_data && is_bound && registration.replaces == Some(old)
         } else {
@@ -101,6 +102,7 @@ impl Federation {
         }
         let mut validators = self.set.validators().to_vec();
         validators[index].consensus_key = key;
+        // A key that is unsound or already in the set has no effect either.
         let Ok(set) = self.set.with(validators) else { return };
         self.set = Arc::new(set);
         self.details[index].registered = height;

@@ -23,7 +23,7 @@ pub struct FederationTip {
     hash: Hash,
     /// The height of the block that changed it last.
     changed: Height,
-    /// Oldest first. The record cannot have them, because protocol 2 has fixed its hash without them.
+    /// The blocks of all recoveries, oldest first. They are not in the record, whose hash protocol 2 has fixed.
     recoveries: Arc<[BlockReference]>,
 }
 
@@ -166,7 +166,8 @@ impl FederationTip {
     }
 }
 
-/// Whether a header names the federations of `link`, whatever its extension is.
+/// Whether a header names the federations of `link`. The extension is not compared, because in an ordinary block it has
+/// the scores of the proposers, which only the voters check.
 pub fn is_named(header: &Header, link: Option<&FederationLink>) -> bool {
     match (&header.federation, link) {
         (Some(in_header), Some(link)) => {

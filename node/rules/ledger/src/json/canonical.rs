@@ -125,7 +125,8 @@ fn write_number(text: &str, out: &mut Vec<u8>) {
 /// Appends a finite float as Python's `repr` writes it: the shortest digits that parse to the same
 /// value, with an exponent from 1e16 up and below 1e-4.
 fn write_float(value: f64, out: &mut Vec<u8>) {
-    // Rust produces the same shortest digits; only the layout differs.
+    // Rust produces the same shortest digits in another layout, except for a value exactly between two of the shortest
+    // texts: Rust then takes the larger magnitude, and Python the even digit.
     let scientific = format!("{value:e}");
     let (mantissa, exponent) =
         scientific.split_once('e').expect("the `e` format always has an exponent");

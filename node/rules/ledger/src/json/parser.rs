@@ -365,6 +365,7 @@ impl<'a> Parser<'a> {
         char::from_u32(code).map_or(lone, Ok)
     }
 
+    /// Parses the `u` of an escape and its four hexadecimal digits.
     fn parse_four_digits(&mut self) -> Result<u32, ParseFault> {
         self.offset += 1;
         let mut unit = 0;

@@ -154,6 +154,7 @@ impl Move {
     pub fn keys(&self, other: ChainId) -> impl Iterator<Item = OutputReference> + use<> {
         let id = self.id();
         let chain = if other == self.to { self.from } else { self.to };
+        // Only the link and the asset of the update count: `first_keys` covers all series, in both directions.
         let update = self.tally_update(chain, Direction::In, Tally::default());
         let asset_keys = update.first_keys().chain([Slot::HomeChain.key(update.asset.0)]);
         asset_keys.chain(Slot::STEPS.map(|slot| slot.key(id.0)))

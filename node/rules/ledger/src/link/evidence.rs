@@ -145,6 +145,7 @@ struct TransactionHashes {
 impl ProvenNotice {
     /// All notices of a committed transaction, which has this index and this Merkle path in its block.
     pub fn all_of(transaction: &Parsed, index: u32, path: &[Hash]) -> Vec<Self> {
+        // The data of an erased transaction cannot be hashed again, so the hashes are read from its erased form.
         let hashes = if transaction.is_erased {
             PartHashes::of(transaction.bytes(), &Outcome::Committed)
         } else {

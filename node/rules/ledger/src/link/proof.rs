@@ -107,7 +107,9 @@ impl Link {
             }
             LinkProof::Recovery(block) => {
                 let Some(lineage) = lineage(header) else { return false };
-                // A recovery can lie below the link's height, or take back one that the link knows.
+                // A recovery is new if it follows exactly the recoveries that the link knows, even below the link's
+                // height, because it can take blocks back. Above that height any recovery is new, because it may have
+                // taken back a recovery that the link knows.
                 let is_new = lineage.recoveries == self.recoveries || header.height > self.height;
                 is_recovery(header)
                     && is_new

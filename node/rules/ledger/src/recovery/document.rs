@@ -144,7 +144,7 @@ impl Document {
         let round = self.round_number();
         let block = header.id();
         let certificate = Certificate { height, round, block, signatures }.encode(VALIDATORS_MAX);
-        // From protocol 2 on, the number of founders does not count.
+        // The 0 stands for the number of founders. Only a block of protocol 1 needs it, and that is never a recovery.
         let block = Block::decode(&Block::join(&unsigned_block, &certificate)?, 0)?;
         for (name, key) in registrations(&block)? {
             let has_key =

@@ -53,7 +53,8 @@ impl Promise {
         block: BlockId,
         proven: Option<u32>,
     ) -> Result<(), PromiseError> {
-        // An approval beyond a quorum decides nothing. It only shows the promise not to vote.
+        // If a quorum has already approved the block in this round, a further approval decides nothing, and needs no
+        // check. It only shows that this validator has promised to cast no ordinary vote.
         if proven != Some(round) {
             self.check_approval(round, block, proven)?;
         }
@@ -77,6 +78,7 @@ impl Promise {
         if round > self.round().unwrap_or(0).saturating_add(ROUND_STEP_MAX) {
             return Err(PromiseError::TooFar);
         }
+        // Only a quorum in a round after the lock frees the validator for another block. `None` is below every round.
         match self.locked {
             Some((since, locked)) if locked != block && proven <= Some(since) => {
                 Err(PromiseError::Locked(since))

@@ -71,6 +71,7 @@ impl Registry<'_> {
         if number_in(self.get(view, length_key)?) < CACHED_BYTES_MIN {
             return self.parse_version(view, key);
         }
+        // A declaration writes its id together with the length. Without the id there is no key for the cache.
         let Some(declaration) = self.get(view, key) else { return self.parse_version(view, key) };
         let cache_key = CacheKey { class_key: key, declaration };
         if let Some(cached) = CACHE.with_borrow(|cache| cache.get(&cache_key).cloned()) {

@@ -25,6 +25,7 @@ pub(super) fn add_reads(transaction: &Parsed, Reads { outputs, .. }: &mut Reads)
         let (key, _) = update.entry();
         outputs.extend(update.previous_key());
         outputs.push(key);
+        // At the home of an asset, the checks of the cap and of the balance read all of its tallies.
         if transaction.moved().is_some_and(|record| record.asset == update.asset) {
             outputs.extend(update.first_keys());
         }
@@ -73,11 +74,13 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let link = self.open_link(view, record.to, LOCK)?;
         let remaining_ms = record.until.saturating_sub(self.time.expected_ms);
+        // The drift is added so that a deadline of 24 hours also passes if the sender's clock is ahead of the block.
         if !(1..=MOVE_MS_MAX + CLOCK_DRIFT_MS_MAX).contains(&remaining_ms) {
             let why = "must be in the future, by at most 24 hours";
             return Err(Rule::MoveDeadline.at("metadata.$cairn.move.until", why));
         }
         self.check_movable(view, &link, record)?;
+        // The cap limits the shares that are away from home, so it never stops a voucher that returns.
         if let Some(cap) = link.cap
             && !record.goes_home()
         {

@@ -61,6 +61,7 @@ impl Checker<'_, '_> {
             let why = format_args!("must be {number}, the current version of the link `{name}`");
             return Err(Rule::LinkNumber.at("asset.data.link", why));
         }
+        // Only the planted bug advances this iterator, so the product reads no former version.
         let mut former_versions = (1..*number)
             .filter_map(|former| self.registry.link_at(view, link_key(link.chain, former)));
         let is_accepted = link.accepts(header)

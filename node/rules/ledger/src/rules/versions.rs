@@ -57,7 +57,8 @@ impl ClassVersion {
 }
 
 impl Checker<'_, '_> {
-    /// The current version of a class; `None` if there is no such class.
+    /// The current version of a class; `None` if there is no such class. For a class that exists, `None` means that the
+    /// state cannot be read or the meter is exceeded. The result of the check is then discarded, whatever it is.
     pub(super) fn current_version(&mut self, view: &View, name: &str) -> Option<ClassVersion> {
         let key = class_key(name, self.registry.version(view, name));
         let class = self.registry.class(view, key)?;
