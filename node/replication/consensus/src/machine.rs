@@ -204,6 +204,7 @@ impl Machine {
             Input::Received { from, message } => self.receive(from, message, effects),
             Input::PeerConnected(peer) => self.add_peer(peer, effects),
             Input::PeerDisconnected(peer) => {
+                // `fetching_from` may still name the peer. `Input::Unanswered` or `Timer::Blocks` ends that request.
                 self.peers.remove(&peer);
             }
             Input::TimerFired(timer) => self.handle_timer(timer, effects),

@@ -100,6 +100,7 @@ impl AddressBook {
         }
         reporters.retain(|_, peers| are_enough(peers) || planted!(OnePeerConfirmsAddress));
         let mut confirmed = Addresses::new();
+        // Two addresses of one validator may both have enough reporters. The one that sorts last is kept.
         for ReportedAddress { name, address } in reporters.into_keys() {
             confirmed.insert(name.to_owned(), address.to_owned());
         }

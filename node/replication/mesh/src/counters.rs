@@ -30,7 +30,7 @@ pub struct Counters {
     pub connects: u64,
     /// How many of them ended.
     pub disconnects: u64,
-    /// Handshakes with a key that the genesis record does not name.
+    /// Handshakes with a key that may not connect, or whose delegation is invalid or has expired.
     pub unauthenticated: u64,
     /// Handshakes that failed otherwise: no TLS, a timeout, or a closed connection.
     pub handshakes_failed: u64,
@@ -38,7 +38,8 @@ pub struct Counters {
     pub hellos_refused: u64,
     /// Connections closed because of a malformed frame.
     pub frames_malformed: u64,
-    /// Messages that were not sent because the queue was full.
+    /// Frames that were not sent because the queue was full. It also counts one-way messages that were too large to
+    /// send, or that arrived for a channel without a service.
     pub dropped: u64,
     /// Requests of peers that were declined because too many were being answered.
     pub overloaded: u64,

@@ -48,7 +48,7 @@ pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How long a process that gets no connection may take to read the notice.
 const READ_WITHIN: Duration = Duration::from_secs(1);
 
-/// Bytes of a notice's frame are below this, with everything that may come before it.
+/// The limit for reading a notice, which is the first frame of its stream and far shorter.
 const NOTICE_BYTES_MAX: usize = 1024;
 
 /// Peers that report another process of this validator, and the address at which each sees it.

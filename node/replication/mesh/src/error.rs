@@ -12,7 +12,7 @@ use super::Peer;
 /// Why a request to a peer has no answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AskError {
-    /// There is no connection: the request was not sent.
+    /// There is no connection, or its queue is full: the request was not sent.
     #[error("validator {0} is not connected")]
     Disconnected(Peer),
     /// No answer came in time, or the connection broke: the peer may have acted on the request.

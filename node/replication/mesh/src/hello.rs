@@ -118,6 +118,7 @@ pub(super) async fn exchange_without_index(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     hello: Hello,
 ) -> Result<(), HelloError> {
+    // `VERSION_WITHOUT_RELEASED` only keeps released programs from voting, so these connections never use it.
     let own = Hello { version: VERSION, index: ANY_INDEX, ..hello };
     exchange(stream, &own, ANY_INDEX).await?;
     Ok(())

@@ -357,7 +357,7 @@ impl Mesh {
         connection.send(channel, message)
     }
 
-    /// Queues a one-way message to every other validator.
+    /// Queues a one-way message to every connected validator and guest.
     pub fn broadcast(&self, channel: Channel, message: Bytes) {
         for connection in self.connections.all() {
             connection.send(channel, message.clone());

@@ -136,6 +136,7 @@ impl Outbox {
         let mut queues = self.queues.lock();
         let is_first = queues.urgent.frames.is_empty() && queues.bulk.frames.is_empty();
         queues.push(frame)?;
+        // Behind other frames it needs no deadline and no wake-up, because it leaves with them.
         if is_first {
             queues.deferred_until = Some(Instant::now() + DEFERRED_MAX);
             drop(queues);

@@ -195,6 +195,7 @@ impl Forwarder {
                 _ => {
                     let to = redirect.unwrap_or_else(|| self.validator_in_turn(attempt));
                     attempt = attempt.wrapping_add(1);
+                    // A validator without `append_here` skips its own turn: it never leads.
                     if to == self.me {
                         AppendOutcome::Unavailable
                     } else {

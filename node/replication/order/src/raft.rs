@@ -399,6 +399,7 @@ impl Order for Raft {
             };
         };
         let validators = usize::from(self.forwarder.validators);
+        // `reachable` does not include this validator.
         let present = reachable.len() + 1;
         if present <= validators / 2 {
             return Lead::Unknown(format!(

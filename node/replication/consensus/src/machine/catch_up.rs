@@ -181,6 +181,8 @@ impl Machine {
         effects: &mut Vec<Effect>,
     ) {
         let block = header.id();
+        // The limit on rounds in `check_certificate` does not apply: this certificate is never stored, and the
+        // precommits of a quorum for another block prove the fork in any round.
         if block == self.tip.block
             || is_recovery(header)
             || self.verify_signatures(header, certificate).is_err()

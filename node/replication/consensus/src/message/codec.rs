@@ -99,7 +99,7 @@ pub(crate) fn put_round_option(writer: &mut Writer, round: Option<u32>) {
     }
 }
 
-/// Reads a round number within the limit. All rounds from messages and the disk are read here, so
+/// Reads a round number within the limit. All rounds from messages and the journal are read here, so
 /// that sums of rounds never overflow.
 pub(crate) fn take_round_number(reader: &mut Reader<'_>) -> Result<u32, DecodeError> {
     let round = reader.u32()?;

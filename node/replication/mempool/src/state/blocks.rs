@@ -83,7 +83,8 @@ impl MempoolState {
             let place = Place { height: block.header.height, index };
             let is_committed = *outcome == Outcome::Committed;
             let Some(entry) = self.pending.get(id) else {
-                // A held member can be committed with a group that another validator has sent.
+                // A held member can be committed with a group that another validator has sent. A refusal leaves it
+                // held, because the block may have other bytes with its id, or lack the rest of its group.
                 if is_committed {
                     send_outcome(self.held.remove(id), &SubmitOutcome::Committed(place));
                 }

@@ -70,6 +70,7 @@ pub(super) async fn append_entries(
     if let Some(applied) = find_replaced_entry(member, ids) {
         request.entries.retain(|entry| entry.log_id.index > applied.index);
         request.prev_log_id = Some(applied);
+        // Ids compare by term first, so openraft could take the leader's id of an applied position for a new commit.
         request.leader_commit = request.leader_commit.filter(|id| id.index > applied.index);
     }
     member.raft.append_entries(request).await

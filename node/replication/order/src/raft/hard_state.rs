@@ -31,6 +31,7 @@ pub(super) const VOTE_FILE: &str = "vote";
 const COMMITTED_FILE: &str = "committed";
 /// The slots are on different disk pages, so that a torn write damages only one slot.
 const VOTE_SLOT_BYTES: usize = 4096;
+/// The size of the file of the committed position, which has room for one sealed `LogId`.
 const COMMITTED_BYTES: usize = 64;
 
 /// The files for the vote and the committed position.
