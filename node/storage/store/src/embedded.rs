@@ -211,7 +211,8 @@ impl Embedded {
         Ok(store)
     }
 
-    /// Adds the blocks to the index that the log has, and that the index has not read: those before its snapshot.
+    /// Adds to the index each unread block that the log has. A block is *unread* if the index began with a state that
+    /// includes it, and so lacks its rows.
     fn index_stored_blocks(&self) -> Result<(), StoreError> {
         let unread = self.index.index().progress(|progress| progress.unread.clone());
         let first_kept = self.blocks.pruned_to().next();
@@ -370,6 +371,8 @@ impl Snapshots for Embedded {
         let (draft, state) =
             self.index.build_draft(last, state_root, &self.directory.block_tree, parts)?;
         let _pruning = self.pruning.lock();
+        // The skipped blocks become absent before the append, which gives them places without a record. A read in
+        // between would otherwise report them as damaged.
         let skipped = self.blocks.log().height().next()..last.header.height;
         self.blocks.damage().absent.insert_all(skipped);
         self.blocks.append(last)?;

@@ -302,6 +302,7 @@ impl Maintenance for MemoryStore {
 
     fn prune(&self, to: Height) -> Result<Height, StoreError> {
         let mut maps = self.maps.write();
+        // The last block is never pruned.
         let to = to.min(Height(maps.tip.height.0.saturating_sub(1))).max(maps.pruned_to.0);
         maps.blocks.retain(|height, _| *height > to);
         maps.pruned_to = PrunedTo(to);

@@ -111,6 +111,7 @@ pub(crate) fn pack(block: &Block, validators: usize) -> Vec<u8> {
 /// The binary form of a packed block, which [`Block::decode`] reads; `None` if it is malformed.
 pub(crate) fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
     let layout = Layout::read(packed)?;
+    // The factor is only an estimate: packing typically leaves less than half of a block.
     let mut block = Vec::with_capacity(FRAME_BYTES_MAX.min(3 * packed.len()));
     block.extend_from_slice(packed.get(layout.front.clone())?);
     for index in 0..layout.count {

@@ -44,7 +44,8 @@ impl RetryingStore {
     }
 
     /// Repeats a call while the store is unreachable, or has no space and wrote nothing, until [`Self::stop_retrying`].
-    /// [`StoreError::Damaged`] is returned at once, although it is transient too. `doing` is for the log.
+    /// [`StoreError::Damaged`] is returned at once, although it is transient too: the block needs a peer's copy, and
+    /// there may be no peer. `doing` is for the log.
     pub fn retry<T>(
         &self,
         doing: &str,

@@ -311,6 +311,8 @@ fn free_blocks(blocks: Vec<Arc<Block>>) {
 
 impl StoredBlocks for BlockFiles {
     fn read_rows(&self, height: Height) -> Result<ParsedBlock, StoreError> {
+        // A distrusted block is read too. The index has nothing that an erasure removes, so a false mark of erasure
+        // does not change the block's rows.
         self.track_damage(height, || self.reader().parse(height))
     }
 

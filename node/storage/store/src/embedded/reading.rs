@@ -18,6 +18,7 @@ impl StoreReader for Embedded {
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        // The revision is taken before the read, so that a block which is erased meanwhile stays out of the cache.
         let revision = self.blocks.revision();
         let block = self.committed_block(height, Block::decode)?;
         if let Some(block) = &block {

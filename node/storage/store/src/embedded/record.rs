@@ -126,6 +126,7 @@ impl<'a> Payload<'a> {
 /// Writes and reads the records of one chain.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Framing {
+    /// The initial value of each checksum, by which the checksum covers the chain.
     seed: u32,
 }
 

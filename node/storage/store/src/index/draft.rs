@@ -169,6 +169,7 @@ fn encode_state(
             let is_valid_index =
                 (outputs.len()..TRANSACTION_BYTES_MAX).contains(&(at.index as usize));
             let is_spent = spent.binary_search_by_key(at, |(spent_at, _)| *spent_at).is_ok();
+            // Reads as of `height` skip a transaction with a later place, so they would miss its unspent outputs.
             if !is_valid_index || is_spent || row.asset != asset || place.height > height {
                 return None;
             }

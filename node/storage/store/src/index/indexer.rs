@@ -56,7 +56,7 @@ pub const SMALL_INDEX: &str = "CAIRN_SMALL_INDEX";
 pub(crate) struct Limits {
     /// The memtable is flushed at this weight. A transfer weighs about six.
     pub(crate) flush_weight: usize,
-    /// Commits wait while the memtables weigh more.
+    /// Commits wait while the memtables weigh more. It is above `flush_weight`, so that commits go on during a flush.
     pub(crate) weight_max: usize,
     /// The maximum size of a chunk of a snapshot.
     pub(crate) chunk_bytes: usize,

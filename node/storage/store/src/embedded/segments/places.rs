@@ -432,6 +432,7 @@ impl Places {
     pub(super) fn save(&mut self) -> io::Result<()> {
         self.write()?;
         let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
+        // This cuts off the entries of the blocks that `truncate` has forgotten.
         file.set_len(offset_of(self.height.next()))?;
         file.sync_data()?;
         let checkpoint = Checkpoint {
@@ -441,6 +442,8 @@ impl Places {
             digest: digest(&self.fingerprints),
             segment: self.fingerprints.keys().next_back().copied().unwrap_or_default(),
         };
+        // The checkpoint needs no sync of its own. If a crash loses it, the next start goes by the earlier one, and
+        // checks more entries.
         file.write_all_at(&checkpoint.encode(), 0)?;
         if self.is_draft {
             file.sync_all()?;

@@ -85,6 +85,8 @@ impl SavedState {
         // The first partition is the oldest, so the deltas must continue it without a gap.
         let mut reached = heights[0];
         for path in paths {
+            // A file without an intact head is skipped. If its deltas were needed, the state ends before them, or the
+            // check after this loop fails.
             let Some(mut sections) = SectionReader::open(&path, chain)? else { continue };
             // An incomplete or damaged delta ends its file: neither it nor the deltas after it are used.
             while let Some(bytes) = sections.next()? {
@@ -161,6 +163,7 @@ impl SavedState {
         };
         let section = section.ok_or_else(|| invalid("a checksum does not match"))?;
         let mut outputs = BTreeMap::new();
+        // The steps of a section follow the eight bytes of its height.
         for bytes in [section.get(8..).unwrap_or_default(), &self.since[usize::from(partition)]] {
             let mut reader = Reader::new("unspent outputs", bytes);
             while !reader.is_done() {
@@ -200,12 +203,15 @@ impl<'a> Delta<'a> {
 struct SectionReader {
     chain: ChainId,
     file: File,
+    /// The number of the next section, counted from 0.
     number: u32,
+    /// The offset at which the next section begins.
     at: u64,
 }
 
 struct Section {
     number: u32,
+    /// The offset of its bytes, which follow its length and its checksum.
     at: u64,
     length: u32,
     checksum: u32,
