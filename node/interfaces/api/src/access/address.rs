@@ -69,12 +69,13 @@ pub(super) fn client_address(peer: IpAddr, headers: &HeaderMap, proxies: &[Netwo
     let is_trusted = |address: IpAddr| proxies.iter().any(|network| network.contains(address));
     let mut client = peer.to_canonical();
     let forwarded = headers.get_all("x-forwarded-for").iter().rev();
-    let hops = forwarded.flat_map(|value| value.to_str().unwrap_or("").rsplit(','));
+    // Split as bytes: a client's part of a line need not be text, and must not hide the proxy's part.
+    let hops = forwarded.flat_map(|value| value.as_bytes().rsplit(|byte| *byte == b','));
     for hop in hops {
         if !is_trusted(client) {
             return client;
         }
-        match parse_hop(hop.trim()) {
+        match parse_hop(String::from_utf8_lossy(hop).trim()) {
             Some(address) => client = address,
             // A trusted proxy wrote an invalid address, so its own is the last known one.
             None => return client,
