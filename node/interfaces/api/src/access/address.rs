@@ -103,11 +103,12 @@ mod tests {
     fn only_trusted_proxies_set_the_client_address() {
         let proxies = ["10.0.0.0/8", "2001:db8::/32"].map(|text| text.parse().unwrap());
         #[rustfmt::skip]
-        let table: [(&str, &[&str], &str, &str); 11] = [
+        let table: [(&str, &[&str], &str, &str); 12] = [
             ("192.0.2.1",       &[],                                "192.0.2.1",    "without a proxy"),
             ("192.0.2.1",       &["198.51.100.7"],                  "192.0.2.1",    "a stranger says so"),
             ("10.1.2.3",        &["198.51.100.7"],                  "198.51.100.7", "a proxy says so"),
             ("10.1.2.3",        &["1.1.1.1, 198.51.100.7"],         "198.51.100.7", "what the client wrote itself"),
+            ("10.1.2.3",        &["é, 198.51.100.7"],               "198.51.100.7", "the client wrote no ASCII"),
             ("10.1.2.3",        &["198.51.100.7, 10.9.9.9"],        "198.51.100.7", "two proxies"),
             ("10.1.2.3",        &["198.51.100.7", "10.9.9.9"],      "198.51.100.7", "in two lines"),
             ("10.1.2.3",        &["10.9.9.9"],                      "10.9.9.9",     "a client among the proxies"),
