@@ -28,8 +28,7 @@ impl World {
         tell(format!("the checkpoint is block {checkpoint}, and the branch has {height} blocks"));
         let [mut forger, joiner] = self.forger_and_joiner();
         let forged = branch::forge(&self.north, &forger.data(), height);
-        forger.start();
-        await_block(&forger, height);
+        serve_branch(&mut forger, height);
 
         let asset = create_for(&client_of(self.north.urls()), 0, "beside old keys");
         let flags = if self.random.permille(500) { " --rewind" } else { "" };
@@ -90,4 +89,19 @@ impl World {
             joiner.kill();
         }
     }
+}
+
+/// Starts the forger, and waits until it serves its blocks. Otherwise the readers would meet no lie.
+fn serve_branch(forger: &mut Node, height: u64) {
+    // The first start takes the store for a restored one, and answers no reads while this file exists.
+    forger.start();
+    await_block(forger, height);
+    forger.kill();
+    fs::remove_file(forger.data().join("catching-up")).unwrap();
+    forger.start();
+    let client = client_of([forger.url()]);
+    until(30, "the forger serves its branch", || {
+        let page = client.get("/api/v2/feed?from=1&blocks=none").and_then(|it| it.success());
+        page.map(drop).map_err(|it| it.to_string())
+    });
 }
