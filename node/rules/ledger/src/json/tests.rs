@@ -45,6 +45,13 @@ fn floats_are_written_as_in_python() {
     }
 }
 
+/// Ids depend on these digits, which come from the standard library. Python writes the even digit.
+#[test]
+fn a_float_between_two_shortest_texts_is_rounded_away_from_zero() {
+    assert_eq!(canonical("161852602146008.125").unwrap(), "161852602146008.13");
+    assert_eq!(canonical("-1125899906842624.25").unwrap(), "-1125899906842624.3");
+}
+
 #[test]
 fn syntax_errors_have_line_and_column() {
     for (text, line, column) in [
