@@ -96,8 +96,15 @@ impl Journal {
         let owner = Owner { chain, key };
         let image = read_all(disk.as_ref())?;
         let mut warnings = Vec::new();
-        let Scanned { mut slot, slot_page, mut records, end, stale_end, is_damaged } =
-            scan(&owner, &image, &mut warnings)?;
+        let Scanned {
+            mut slot,
+            slot_page,
+            mut records,
+            end,
+            stale_end,
+            highest_generation,
+            is_damaged,
+        } = scan(&owner, &image, &mut warnings)?;
 
         let next = tip.next();
         // The journal begins a height only once the block before it is stored.
@@ -141,6 +148,9 @@ impl Journal {
         journal.sync_disk()?;
         if !can_replay {
             records = Vec::new();
+            // A crash can lose the slot and the first record of a generation, and keep later records. They would
+            // become valid again if the journal reused that generation.
+            journal.slot.generation = highest_generation;
             // The new slot stores the raised floor. A later start could not compute it again, because the next records
             // overwrite the damaged ones.
             journal.begin_generation(journal.slot.height.max(next))?;

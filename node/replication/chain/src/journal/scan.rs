@@ -23,6 +23,8 @@ pub(super) struct Scanned {
     pub(super) end: u64,
     /// The offset at which the last whole record behind the gap ends. Without such a record, it equals `end`.
     pub(super) stale_end: u64,
+    /// The highest generation of the slot and of all whole records, including those behind the gap.
+    pub(super) highest_generation: u64,
     /// Whether a record that was synced cannot be read.
     pub(super) is_damaged: bool,
 }
@@ -71,6 +73,7 @@ pub(super) fn scan(
     // Whole records may follow the gap. Their stamps show whether the bytes of the gap were synced. Their signatures are
     // not needed: if the gap is torn, none of them was sent, and if it is damaged, their height is closed.
     let mut stale_end = end;
+    let mut highest_generation = slot.generation;
     let mut synced_bytes = slot.attested_bytes;
     let mut has_lost_first_record = false;
     let mut offset = end;
@@ -90,6 +93,7 @@ pub(super) fn scan(
             slot.height = raw.stamp.height;
             has_lost_first_record = true;
         }
+        highest_generation = highest_generation.max(raw.stamp.generation);
         synced_bytes = synced_bytes.max(raw.stamp.synced_bytes);
         // The file may end within the padding of its last record.
         stale_end = raw.end.min(area.len());
@@ -102,8 +106,9 @@ pub(super) fn scan(
     }
 
     let end = end as u64;
+    let stale_end = stale_end as u64;
     let is_damaged = has_lost_first_record || synced_bytes > end;
-    Ok(Scanned { slot, slot_page, records, end, stale_end: stale_end as u64, is_damaged })
+    Ok(Scanned { slot, slot_page, records, end, stale_end, highest_generation, is_damaged })
 }
 
 fn read_newest_slot(
