@@ -179,6 +179,45 @@ fn a_second_crash_brings_nothing_back_that_the_first_one_dropped() {
 }
 
 #[test]
+fn a_dropped_vote_of_a_lost_generation_never_replaces_the_vote_that_was_sent() {
+    let (disk, mut journal) = new();
+    journal.append(b"x", Some(sign(SignKind::Prevote, 1, 0, 1))).unwrap();
+    journal.sync().unwrap();
+    let mut torn = disk.bytes();
+
+    journal.reset(Height(2)).unwrap();
+    for kind in [SignKind::Proposal, SignKind::Prevote] {
+        journal.append(b"x", Some(sign(kind, 2, 0, 2))).unwrap();
+    }
+    journal.sync().unwrap();
+    // The power failed during that sync. Of all writes at height 2, the disk has kept only the prevote's record.
+    torn.extend_from_slice(&disk.bytes()[torn.len()..]);
+
+    let mut disk = SimulatedDisk::recording();
+    disk.write_at(0, &torn).unwrap();
+    disk.sync().unwrap();
+    let before = disk.history().len();
+    open(&disk, 1);
+    let history = disk.history();
+    // The recovery may crash too.
+    for crash in before..=history.len() {
+        for image in images(&history[..crash]) {
+            let disk = SimulatedDisk::holding(image);
+            let (mut journal, _) = open(&disk, 1);
+            // This record ends exactly where the dropped one begins.
+            let sent = sign(SignKind::Prevote, 2, 0, 0);
+            journal.append(b"y", Some(sent)).unwrap();
+            journal.sync().unwrap();
+            drop(journal);
+            let (journal, recovered) = open(&disk, 1);
+            assert_eq!(journal.last(SignKind::Prevote), Some(&sent), "crash after {crash}");
+            let expected = [JournalRecord::Input(b"y".to_vec())];
+            assert_eq!(recovered.records, expected, "crash after {crash}");
+        }
+    }
+}
+
+#[test]
 fn damage_to_any_byte_that_was_synced_never_loses_a_signature_silently() {
     let Run { disk, sent, .. } = run();
     let whole = disk.bytes();
