@@ -111,7 +111,8 @@ pub struct Checked {
     /// How far the validators are on their way to `spec.store`.
     pub store_change: StoreChange,
     /// Validators whose volume and pod the operator neither creates nor changes, and why: the volume is lost, being
-    /// deleted or of another chain, or a change of the member key is held for a validator with a signer.
+    /// deleted or of another chain, or a change of the member key is held for a validator with a signer. The spec
+    /// can still stop them.
     pub barred: BTreeMap<String, Refusal>,
     /// Fields that cannot be carried out, and why.
     pub skipped: Vec<Refusal>,

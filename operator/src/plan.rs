@@ -3,7 +3,8 @@
 //! An update stops at most one validator with a vote at a time, and only while the others have a quorum, unless a
 //! pause of writes is unavoidable or approved: `plan/guard.rs` has the rule. [`audit`] checks it again for the finished
 //! plan, with independent code. The rule does not apply to the stops that the spec asks for: `spec.suspend` stops all
-//! validators, and `spec.fencedValidators` stops those that it names.
+//! validators, and `spec.fencedValidators` stops those that it names. Only a fence stops a validator whose claim is
+//! being deleted, because the claim lasts only as long as the pod.
 //!
 //! A *pass* is one reconciliation of a cluster, and carries out one plan. A *claim* is a validator's
 //! PersistentVolumeClaim.

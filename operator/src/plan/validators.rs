@@ -12,6 +12,7 @@ use super::{
     writes::{apply_if_needed, delete, restart_pod},
 };
 use crate::{
+    condition::Reason,
     crd::{Retention, UpdateStrategy, ValidatorSpec},
     manifest::{Kind, Manifest, hash, is_being_deleted},
     names::{ANNOTATION_MEMBERS, LABEL_CHAIN, LABEL_VALIDATOR},
@@ -60,12 +61,16 @@ pub(super) fn delete_claims_of_removed(input: &PlanInput<'_>) -> Vec<PlanStep> {
 
 /// Applies the configurations and StatefulSets that are missing, were modified, or have to start or stop.
 /// A new template and its configuration wait until their validator is updated, unless no validator votes
-/// yet or users delete the pods.
+/// yet or users delete the pods. A barred validator is at most started or stopped.
 pub(super) fn apply_stateful_sets(input: &PlanInput<'_>) -> Vec<PlanStep> {
     let may_change_templates =
         !input.checked.founded || input.checked.spec.update.strategy == UpdateStrategy::OnDelete;
     let mut steps = Vec::new();
-    for validator in input.changeable_validators() {
+    for validator in &input.checked.spec.validators {
+        if let Some(refusal) = input.checked.barred.get(&validator.name) {
+            steps.extend(scale_barred(input, validator, &refusal.reason).map(PlanStep::Apply));
+            continue;
+        }
         let desired = input.desired_stateful_set(validator);
         match input.live_stateful_set(validator) {
             None if waits_for_backup(input, validator) => {}
@@ -132,6 +137,29 @@ pub(super) fn announce_members(input: &PlanInput<'_>) -> Vec<PlanStep> {
 fn waits_for_backup(input: &PlanInput<'_>, validator: &ValidatorSpec) -> bool {
     let source = objects::restores_through(input.checked, validator);
     source.is_some_and(|source| input.observed.report(source).is_none())
+}
+
+/// Starts or stops a barred validator with its live template, as far as the reason for the bar allows.
+fn scale_barred(
+    input: &PlanInput<'_>,
+    validator: &ValidatorSpec,
+    reason: &Reason,
+) -> Option<Manifest> {
+    let live = input.live_stateful_set(validator).filter(|live| !is_being_deleted(live))?;
+    let is_fenced = input.is_fenced(&validator.name);
+    let may_scale = match reason {
+        // The live template has the present key and its signer.
+        Reason::KeyChangeHeld => true,
+        // The claim is deleted when the pod ends. A fence names the validator, but a suspension promises to keep
+        // all volumes.
+        Reason::VolumeTerminating => is_fenced,
+        // Without its own volume, a validator may stop but not start.
+        _ => is_fenced || input.checked.spec.suspend,
+    };
+    if !may_scale {
+        return None;
+    }
+    scale_with_live_template(input.desired_stateful_set(validator), live)
 }
 
 /// Makes a StatefulSet with the live template and the desired replicas. Returns `None` if the replicas

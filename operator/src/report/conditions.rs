@@ -136,7 +136,12 @@ fn suspended(input: &ReportInput<'_>) -> Finding {
         let message = "spec.paused is set, so spec.suspend has no effect yet";
         Finding::new(type_, False, Reason::Paused, message)
     } else {
-        let message = format!("spec.suspend: {node}s are being stopped");
+        let mut message = format!("spec.suspend: {node}s are being stopped");
+        for refusal in input.refusals() {
+            if refusal.reason == Reason::VolumeTerminating {
+                message += &format!("; only a fence stops {refusal}");
+            }
+        }
         Finding::new(type_, True, Reason::Suspending, message)
     }
 }
