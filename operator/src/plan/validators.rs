@@ -176,3 +176,88 @@ fn scale_with_live_template(desired: &Manifest, live: &Value) -> Option<Manifest
     manifest.value["spec"]["template"] = template;
     Some(manifest)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use jiff::Timestamp;
+    use serde_json::json;
+
+    use super::*;
+    use crate::{
+        check::{Checked, Refusal},
+        condition::{
+            ConditionType,
+            Reason::{KeyChangeHeld, VolumeForeignChain, VolumeLost, VolumeTerminating},
+        },
+        crd::BlockchainCluster,
+        observe::{Observed, ObserverPods, PodDefaults},
+    };
+
+    fn observed_with(stateful_set: &Manifest) -> Observed {
+        let key = (Kind::StatefulSet, stateful_set.name.clone());
+        Observed {
+            now: Timestamp::UNIX_EPOCH,
+            objects: BTreeMap::from([(key, stateful_set.value.clone())]),
+            pods: BTreeMap::new(),
+            nodes: BTreeMap::new(),
+            observers: ObserverPods::default(),
+            genesis_reference: None,
+            prefix_rivals: vec![],
+            installed: BTreeSet::new(),
+            default_image: String::new(),
+            pod_defaults: PodDefaults::default(),
+            refused_pods: BTreeMap::new(),
+            mutations: BTreeMap::new(),
+        }
+    }
+
+    #[test]
+    fn a_barred_validator_is_scaled_with_its_live_template_where_that_is_safe() {
+        #[rustfmt::skip]
+        let table = [ // reason, fenced, suspended, live replicas, applied replicas
+            (VolumeTerminating,  true,  false, 1, Some(0)),
+            (VolumeTerminating,  true,  true,  1, Some(0)),
+            (VolumeTerminating,  false, true,  1, None),
+            (VolumeTerminating,  false, false, 0, None),
+            (VolumeLost,         false, true,  1, Some(0)),
+            (VolumeLost,         false, false, 0, None),
+            (VolumeForeignChain, true,  false, 1, Some(0)),
+            (VolumeForeignChain, false, false, 0, None),
+            (KeyChangeHeld,      true,  false, 1, Some(0)),
+            (KeyChangeHeld,      false, true,  1, Some(0)),
+            (KeyChangeHeld,      false, false, 0, Some(1)),
+            (KeyChangeHeld,      false, false, 1, None),
+        ];
+        for (reason, is_fenced, is_suspended, live_replicas, applied_replicas) in table {
+            let case = format!("{reason:?}, fenced {is_fenced}, suspended {is_suspended}");
+            let spec = json!({ "validators": [{ "name": "alice" }], "suspend": is_suspended });
+            let mut cluster = BlockchainCluster::new("demo", serde_json::from_value(spec).unwrap());
+            if is_fenced {
+                cluster.spec.fenced_validators = vec!["alice".into()];
+            }
+            let mut checked = Checked::assumed(&cluster, None, "r.example/cairn:2");
+            let refusal = Refusal {
+                reason,
+                condition: ConditionType::StorageHealthy,
+                field: String::new(),
+                message: String::new(),
+            };
+            checked.barred.insert("alice".into(), refusal);
+            let mut live = objects::stateful_set(&checked, &checked.spec.validators[0]);
+            live.value["spec"]["replicas"] = json!(live_replicas);
+            live.value["spec"]["template"] = json!({ "spec": { "hostname": "earlier" } });
+            let observed = observed_with(&live);
+
+            let steps = apply_stateful_sets(&PlanInput::new(&cluster, &checked, &observed));
+
+            let mut expected = Vec::new();
+            if let Some(replicas) = applied_replicas {
+                live.value["spec"]["replicas"] = json!(replicas);
+                expected.push(PlanStep::Apply(live));
+            }
+            assert_eq!(steps, expected, "{case}");
+        }
+    }
+}
