@@ -31,6 +31,8 @@ impl Supervised for SharedState {
 
     async fn batch_at(&self, Position(position): Position) -> Option<Bytes> {
         let slot = self.view.find(position)?;
-        slot.batches.get(usize::try_from(position - slot.first).ok()?).cloned()
+        let index = usize::try_from(position - slot.first).ok()?;
+        // An empty slot yields empty bytes, which differ from every encoded batch.
+        Some(slot.batches.get(index).cloned().unwrap_or_default())
     }
 }
