@@ -65,3 +65,29 @@ async fn no_writer_is_deposed_while_tikv_is_away() {
         assert!(nodes.views().iter().all(|view| view.deposed().is_empty()));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_writer_that_answers_with_empty_slots_is_deposed() {
+    let fake_keys = FakeKeys::new(5);
+    let nodes = tuned(&fake_keys, 2, TUNING);
+    append(&nodes.view(0), &batch(1, 1, 45)).await;
+    let writer = nodes.writer().unwrap();
+    let liar = &nodes.nodes[&writer].shared;
+    let term = liar.writer().term;
+    let busy = nodes.view(1 - writer);
+    let lying = async {
+        while busy.deposed().is_empty() {
+            let first = liar.view.next();
+            nodes.router.faults.lock().insert(writer, Fault::Claims(first));
+            drop(busy.append(&batch(2, 1, 45)).await);
+            let empty = slot::Slot { term, nonce: [0; 16], first, writer, batches: Vec::new() };
+            let value = empty.encode(&CHAIN);
+            fake_keys.tamper(empty.key(), Some(value.clone()));
+            liar.view.push(empty);
+            liar.broadcast_slot(first, &value);
+            sleep(Duration::from_millis(200)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, lying).await.expect("the writer is deposed");
+    assert_eq!(busy.deposed(), [writer]);
+}
