@@ -115,17 +115,18 @@ impl Follower<'_> {
         if shared.is_independent && (knows_no_slot || view.alarm().is_some()) {
             self.skip_to_end().await?;
         }
-        if !self.is_located || view.is_released_beyond_end() {
-            self.is_located = self.locate(view.released()).await?;
-            if !self.is_located {
-                return Ok(None);
-            }
-            self.catch_up().await?;
+        let must_locate = !self.is_located || view.is_released_beyond_end();
+        if must_locate && !self.locate_and_catch_up().await? {
+            return Ok(None);
         }
         let hint = shared.hint();
         let has_new_writer = hint.term > shared.writer().term;
         if has_new_writer || self.is_lease_check_due() {
             shared.record_result(self.check_lease().await)?;
+        }
+        // The lease may have shown a rollback.
+        if !self.is_located && !self.locate_and_catch_up().await? {
+            return Ok(None);
         }
         // A hint may be false, so it never moves the end: it only causes a read from TiKV. Without hints, every poll
         // reads.
@@ -136,6 +137,15 @@ impl Follower<'_> {
             return self.acquire_lease().await;
         }
         Ok(None)
+    }
+
+    /// Reads the log from the released position on. Returns false if damage hides the place at which to begin.
+    async fn locate_and_catch_up(&mut self) -> Result<bool, CallError> {
+        self.is_located = self.locate(self.shared.view.released()).await?;
+        if self.is_located {
+            self.catch_up().await?;
+        }
+        Ok(self.is_located)
     }
 
     fn is_lease_check_due(&self) -> bool {
@@ -183,7 +193,10 @@ impl Follower<'_> {
         if let Some(lease) = self.observed.lease() {
             let writer = KnownWriter { holder: lease.holder, term: lease.term, is_writing: false };
             self.shared.set_writer(writer);
-            self.check_for_rollback(&lease).await?;
+            self.check_for_rollback(&lease);
+        }
+        if !self.is_located {
+            return Ok(());
         }
         let Some(value) = values.remove(&slot::key(next)) else { return Ok(()) };
         if self.accept_slot(next, value) {
@@ -194,8 +207,8 @@ impl Follower<'_> {
     }
 
     /// A new writer puts its first slot behind all slots in TiKV. If this view has read that position already, in an
-    /// earlier term, TiKV was rolled back to an older state. The positions that are not released are then read again.
-    async fn check_for_rollback(&mut self, lease: &Lease) -> Result<(), CallError> {
+    /// earlier term, TiKV was rolled back to an older state. The view then has to be located again.
+    fn check_for_rollback(&mut self, lease: &Lease) {
         let view = &self.shared.view;
         let seen_term = view.term().max(self.rollback_term);
         // Both ranges exclude 0, which stands for an unknown term, and for a first slot that is not written yet.
@@ -210,9 +223,8 @@ impl Follower<'_> {
                 "the log in TiKV was rolled back below its end"
             );
             self.rollback_term = lease.term;
-            self.is_located = self.locate(view.released()).await?;
+            self.is_located = false;
         }
-        Ok(())
     }
 
     /// Acquires the lease if the log could be read to its end, or if TiKV has lost only slots that blocks contain.
