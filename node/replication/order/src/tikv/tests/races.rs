@@ -165,6 +165,37 @@ async fn a_rolled_back_log_is_read_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rolled_back_log_with_a_damaged_slot_gets_no_gap() {
+    let fake_keys = FakeKeys::new(25);
+    let mut nodes = over(&fake_keys, 2);
+    let positions = nodes.append_batches(6).await;
+    let writer = nodes.writer().unwrap();
+    let term = nodes.view(writer).term() + 1;
+    let reader = nodes.view(1 - writer);
+    reach(&reader, positions[5]).await;
+    reader.release(positions[1]).await;
+    nodes.kill(writer);
+    for position in &positions[3..] {
+        fake_keys.tamper(slot::key(position.0), None);
+    }
+    // After the rollback, a writer has begun a term and released the lease.
+    let first = positions[3].0;
+    let empty = slot::Slot { term, nonce: [0; 16], first, writer, batches: Vec::new() };
+    fake_keys.tamper(empty.key(), Some(empty.encode(&CHAIN)));
+    let released =
+        lease::Lease { term, holder: None, id: [0; 16], renewals: 1, first_position: first };
+    fake_keys.tamper(lease::KEY.to_vec(), Some(released.encode()));
+    let damaged = positions[2].0;
+    fake_keys.tamper(slot::key(damaged), Some(b"junk".to_vec()));
+    tokio::time::sleep(3 * FAST.lease).await;
+    assert_eq!(fake_keys.slots().last(), Some(&first), "no slot is written");
+    assert!(reader.describe().contains("was changed"), "{}", reader.describe());
+    fake_keys.tamper(slot::key(damaged), fake_keys.history().remove(&damaged));
+    let next = append(&reader, &batch(9, 1, 100)).await;
+    assert_eq!(next.0, first + 2, "it follows the first slot of the next term");
+}
+
+#[tokio::test(start_paused = true)]
 async fn two_writers_never_write_the_same_key() {
     let fake_keys = FakeKeys::new(24);
     let nodes = over(&fake_keys, 2);
