@@ -6,10 +6,7 @@
 
 use std::ops::Range;
 
-use cairn_ledger::{
-    block::{Block, Header},
-    ids::Height,
-};
+use cairn_ledger::{block::Block, ids::Height};
 
 use super::{TikvStore, batch::ReadAhead, repair::report_fork};
 use crate::{StoreError, StoreReader, certified, index::Indexer};
@@ -61,8 +58,7 @@ impl TikvStore {
     /// around the gap.
     fn check_fills_gap(&self, blocks: &[Block], gap: &Range<Height>) -> Result<(), StoreError> {
         // The block before the gap may be pruned or damaged. The first block is then not compared with its parent.
-        let before_gap = self.header(Height(gap.start.0 - 1)).ok().flatten();
-        let mut parent = before_gap.as_ref().map(Header::id);
+        let mut parent = self.parent_id(gap.start)?;
         for block in blocks {
             certified::check(block, self.blocks.genesis())?;
             let header = &block.header;

@@ -1,7 +1,7 @@
 //! Replaces a damaged block by the copy of a peer.
 
 use cairn_ledger::{
-    block::Block,
+    block::{Block, Header},
     ids::{BlockId, Height},
 };
 
@@ -9,25 +9,48 @@ use super::TikvStore;
 use crate::{StoreError, StoreReader, certified};
 
 impl TikvStore {
-    /// Stores a peer's copy of a block that is not absent. The copy is compared with the id that the stored chain
-    /// names, if that is known, because a block of a branch that a recovery gave up has a certificate too.
+    /// Stores a peer's copy of a block that is not absent. The copy is compared with the stored chain, because a block
+    /// of a branch that a recovery gave up has a certificate too.
     pub(super) fn replace_block(&self, block: &Block) -> Result<(), StoreError> {
         certified::check(block, self.blocks.genesis())?;
-        let height = block.header.height;
-        if self.known_id(height).is_some_and(|id| id != block.header.id()) {
-            return Err(report_fork(height));
+        let header = &block.header;
+        // The id covers the parent, so a known id decides alone.
+        let fits = match self.known_id(header.height)? {
+            Some(id) => id == header.id(),
+            None => self.parent_id(header.height)?.is_none_or(|id| id == header.parent),
+        };
+        if !fits {
+            return Err(report_fork(header.height));
         }
         self.scrub.repair(block)
     }
 
+    /// The id of the block before a height, if that block can be read.
+    pub(super) fn parent_id(&self, height: Height) -> Result<Option<BlockId>, StoreError> {
+        let parent = self.readable_header(Height(height.0.saturating_sub(1)))?;
+        Ok(parent.map(|parent| parent.id()))
+    }
+
     /// The id of a block according to the tip or the next block. `None` if the next block cannot be read.
-    fn known_id(&self, height: Height) -> Option<BlockId> {
+    fn known_id(&self, height: Height) -> Result<Option<BlockId>, StoreError> {
         let tip = self.tip();
         if height == tip.height {
-            return Some(tip.block);
+            return Ok(Some(tip.block));
         }
-        let next = self.header(height.next()).ok()??;
-        Some(next.parent)
+        Ok(self.readable_header(height.next())?.map(|next| next.parent))
+    }
+
+    /// `None` for a block that is absent, pruned or damaged. Fails while TiKV is unreachable, because the block may
+    /// be intact.
+    fn readable_header(&self, height: Height) -> Result<Option<Header>, StoreError> {
+        if self.absent_heights().contains(&height) {
+            return Ok(None);
+        }
+        match self.header(height) {
+            Ok(header) => Ok(header),
+            Err(error @ StoreError::Unreachable(_)) => Err(error),
+            Err(_) => Ok(None),
+        }
     }
 }
 
