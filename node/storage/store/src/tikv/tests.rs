@@ -309,6 +309,29 @@ fn a_block_is_repaired_only_by_a_certified_one() {
 }
 
 #[test]
+fn a_block_of_another_branch_is_rejected_while_the_next_block_cannot_be_read() {
+    let ledger = StoredLedger::new();
+    for height in [2, 3] {
+        ledger.memory_keys.rows.lock().remove(&families::blocks::key(Height(height), 0));
+    }
+    let store = ledger.open().unwrap();
+    store.stop();
+    assert!(matches!(store.header(Height(3)), Err(StoreError::Damaged { .. })));
+    let federation = &ledger.scenario.federation;
+    let fork = MemoryStore::new(&federation.genesis);
+    federation.commit(&fork, &[]);
+    let of_another_branch = federation.commit(&fork, &[]);
+
+    ledger.memory_keys.fails_gets.store(true, Ordering::SeqCst);
+    assert!(matches!(store.repair(&of_another_branch), Err(StoreError::Unreachable(_))));
+    ledger.memory_keys.fails_gets.store(false, Ordering::SeqCst);
+    assert!(matches!(store.repair(&of_another_branch), Err(StoreError::Foreign(_))));
+
+    ledger.scenario.blocks[1..3].iter().for_each(|block| store.repair(block).unwrap());
+    ledger.scenario.check(&store);
+}
+
+#[test]
 fn the_older_of_two_processes_with_the_same_keys_stops() {
     let memory_keys = MemoryKeys::new();
     let scratch = Scratch::absent();

@@ -25,6 +25,8 @@ pub(super) struct MemoryKeys {
     pub(super) calls: AtomicU64,
     /// Only one call fails.
     fails_once: AtomicBool,
+    /// Reads of single keys fail. Scans and writes go on.
+    pub(super) fails_gets: AtomicBool,
 }
 
 impl MemoryKeys {
@@ -35,6 +37,7 @@ impl MemoryKeys {
             calls_left,
             calls: AtomicU64::new(0),
             fails_once: AtomicBool::new(false),
+            fails_gets: AtomicBool::new(false),
         })
     }
 
@@ -71,6 +74,9 @@ impl RemoteKeys for MemoryKeys {
 
     fn get_many(&self, keys: Vec<Vec<u8>>) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
         self.calls.fetch_add(1, Ordering::SeqCst);
+        if self.fails_gets.load(Ordering::SeqCst) {
+            return Err(StoreError::Unreachable("a read has timed out".to_owned()));
+        }
         let rows = self.rows.lock();
         Ok(keys
             .into_iter()
