@@ -9,7 +9,7 @@ use crate::{
     StoreError,
     change::StoreKind,
     embedded::Embedded,
-    files::{exists, io_error},
+    files::{exists, io_error, remove_if_there},
     replace,
     tikv::TikvStore,
 };
@@ -73,7 +73,7 @@ impl ChangeRecord {
         let file = directory.join(FILE);
         if self.other == OtherStore::Absent {
             // The removal needs no sync: if a crash brings the file back, the obsolete store is only deleted again.
-            return fs::remove_file(&file).map_err(io_error("removing", &file));
+            return remove_if_there(&file);
         }
         let line = serde_json::to_string(&self).expect("a record is JSON") + "\n";
         replace(&file, |file| file.write_all(line.as_bytes()))
