@@ -89,6 +89,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_change_ends_also_if_its_file_is_gone() {
+        let scratch = Scratch::in_memory();
+        fs::create_dir_all(&scratch.0).unwrap();
+        ChangeRecord::only(StoreKind::Embedded).write(&scratch.0).unwrap();
+    }
+
+    #[test]
     fn no_store_is_chosen_while_a_file_cannot_be_looked_at() {
         for name in [FILE, "blocks", "tikv.secret"] {
             let scratch = Scratch::in_memory();
