@@ -11,27 +11,36 @@ const VALUE_BYTES_MAX: usize = 6 << 20;
 /// Maximum size of all keys and values of one atomic write or update, in bytes.
 const WRITE_BYTES_MAX: usize = 4 << 20;
 
-pub(crate) fn check_key(key: &[u8]) -> Result<(), CallError> {
+/// Why a key, a value or a write is outside of its limits.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct InvalidSize(String);
+
+impl From<InvalidSize> for CallError {
+    fn from(invalid: InvalidSize) -> Self {
+        Self::Refused(invalid.0)
+    }
+}
+
+pub(crate) fn check_key(key: &[u8]) -> Result<(), InvalidSize> {
     if (1..=KEY_BYTES_MAX).contains(&key.len()) {
         return Ok(());
     }
     let bytes = key.len();
-    Err(CallError::Refused(format!("a key has {bytes} bytes; it must have 1 to {KEY_BYTES_MAX}")))
+    Err(InvalidSize(format!("a key has {bytes} bytes; it must have 1 to {KEY_BYTES_MAX}")))
 }
 
 /// Empty values are refused, because TiKV's reads do not distinguish them from missing keys.
-pub(crate) fn check_pair(key: &[u8], value: &[u8]) -> Result<(), CallError> {
+pub(crate) fn check_pair(key: &[u8], value: &[u8]) -> Result<(), InvalidSize> {
     check_key(key)?;
     if (1..=VALUE_BYTES_MAX).contains(&value.len()) {
         return Ok(());
     }
     let bytes = value.len();
-    Err(CallError::Refused(format!(
-        "a value has {bytes} bytes; it must have 1 to {VALUE_BYTES_MAX}"
-    )))
+    Err(InvalidSize(format!("a value has {bytes} bytes; it must have 1 to {VALUE_BYTES_MAX}")))
 }
 
-pub(crate) fn check_writes(writes: &[Write]) -> Result<(), CallError> {
+pub(crate) fn check_writes(writes: &[Write]) -> Result<(), InvalidSize> {
     for write in writes {
         match write {
             Write::Put(key, value) => check_pair(key, value)?,
@@ -42,9 +51,7 @@ pub(crate) fn check_writes(writes: &[Write]) -> Result<(), CallError> {
     if bytes <= WRITE_BYTES_MAX {
         return Ok(());
     }
-    Err(CallError::Refused(format!(
-        "one write has {bytes} bytes; it must have at most {WRITE_BYTES_MAX}"
-    )))
+    Err(InvalidSize(format!("one write has {bytes} bytes; it must have at most {WRITE_BYTES_MAX}")))
 }
 
 pub(crate) fn total_bytes(writes: &[Write]) -> usize {

@@ -236,7 +236,7 @@ pub(crate) async fn update_once<T, E>(
         return Ok(Ok(result));
     }
     check_writes(&writes)
-        .map_err(|refused| AttemptError::new(RetryAction::Never, refused.to_string()))?;
+        .map_err(|invalid| AttemptError::new(RetryAction::Never, invalid.to_string()))?;
     // The written keys may lie outside of the range in which the call releases orphaned locks.
     let written_range = covering_range(writes.iter().map(Write::key));
     if let Err(failure) = commit_writes(&client, transaction, writes, keys).await {
