@@ -88,4 +88,12 @@ mod tests {
         assert!(check_pair(b"k", &vec![1; 6 << 20]).is_ok());
         assert!(check_pair(b"k", &vec![1; (6 << 20) + 1]).is_err());
     }
+
+    #[test]
+    fn a_check_gives_only_the_reason_and_the_call_adds_the_rejection() {
+        let invalid = check_writes(&[Write::Delete(vec![])]).unwrap_err();
+        let reason = "a key has 0 bytes; it must have 1 to 4096";
+        assert_eq!(invalid.to_string(), reason);
+        assert_eq!(CallError::from(invalid), CallError::Refused(reason.to_owned()));
+    }
 }
