@@ -52,7 +52,7 @@ const WRITE_BUFFER_BYTES: usize = 64 * 1024;
 /// Bytes for which the read buffer has room before each read, at least.
 const READ_BYTES_MIN: usize = WRITE_BUFFER_BYTES / 4;
 
-/// A peer that does not take the closing alert delays this side at most so long.
+/// A peer that does not take the last bytes or the closing alert delays this side at most so long.
 const SHUTDOWN_WITHIN: Duration = Duration::from_millis(200);
 
 /// Limits the requests of one peer that are answered at the same time: a request takes a permit, and one
@@ -281,7 +281,7 @@ impl Connection {
         let _ = self.push(notice.to_frame());
     }
 
-    /// Drops the queued frames, and makes [`Self::run`] return.
+    /// Drops the queued frames, and makes [`Self::run`] return within [`SHUTDOWN_WITHIN`].
     pub(super) fn close(&self) {
         self.outbox.close();
     }
@@ -297,9 +297,15 @@ impl Connection {
         stream: impl AsyncRead + AsyncWrite + Send + Unpin,
     ) -> DisconnectReason {
         let (reader, writer) = tokio::io::split(stream);
+        // The writer does not notice a close while it waits for a peer that does not read.
+        let shutdown_deadline = async {
+            self.closed().await;
+            sleep(SHUTDOWN_WITHIN).await;
+        };
         let reason = tokio::select! {
             Err(reason) = self.read(reader) => reason,
             written = self.write(writer) => written.err().unwrap_or(DisconnectReason::Closed),
+            () = shutdown_deadline => DisconnectReason::Closed,
             never = self.keep_measuring() => match never {},
         };
         self.outbox.close();
