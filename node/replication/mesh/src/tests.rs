@@ -517,6 +517,26 @@ async fn a_new_process_that_asks_to_be_dialled_ends_the_connection_to_the_old_on
     eventually("dialled anew", || nodes[0].mesh.counters().connects == 2).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_closed_connection_ends_although_its_peer_does_not_read() {
+    let hello =
+        Hello { version: hello::VERSION, chain: ChainId([1; 32]), index: 0, incarnation: 7 };
+    let remote = connection::Remote {
+        hello,
+        consensus_key: None,
+        address: "127.0.0.1".parse().unwrap(),
+        handshake_began: Stopwatch::start(),
+    };
+    let connection = Arc::new(connection::Connection::new(&remote, Arc::default(), Arc::default()));
+    // The stream holds one byte, so the writer blocks within its first ping.
+    let (here, mut there) = tokio::io::duplex(1);
+    let (reason, ()) = tokio::join!(connection.run(here), async {
+        there.read_u8().await.unwrap();
+        connection.close();
+    });
+    assert!(matches!(reason, connection::DisconnectReason::Closed), "{reason}");
+}
+
 fn reporters(node: &Node) -> Vec<Peer> {
     node.mesh.duplicate_reports().borrow().keys().copied().collect()
 }
