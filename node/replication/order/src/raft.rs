@@ -398,10 +398,10 @@ impl Order for Raft {
                 None => Lead::Unknown("the log has no known leader".to_owned()),
             };
         };
-        let validators = usize::from(self.forwarder.validators);
-        // `reachable` does not include this validator.
-        let present = reachable.len() + 1;
-        if present <= validators / 2 {
+        let validators = self.forwarder.validators;
+        // `reachable` lacks this validator, and may have guests, whose indexes follow those of the validators.
+        let present = reachable.iter().filter(|peer| **peer < validators).count() + 1;
+        if present <= usize::from(validators) / 2 {
             return Lead::Unknown(format!(
                 "{present} of {validators} validators are not a majority for the log"
             ));
