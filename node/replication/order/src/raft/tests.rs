@@ -352,6 +352,17 @@ async fn a_node_that_is_no_member_appends_through_the_others_and_hears_their_lea
     cluster.stop().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_guest_does_not_count_toward_the_majority() {
+    let (cluster, leader) = Cluster::settled().await;
+    let follower = cluster.view((leader + 1) % 3);
+    let guest = 3;
+    let no_majority = Lead::Unknown("1 of 3 validators are not a majority for the log".to_owned());
+    assert_eq!(follower.lead(&[guest]), no_majority);
+    assert_ne!(follower.lead(&[leader, guest]), no_majority);
+    cluster.stop().await;
+}
+
 #[tokio::test]
 async fn strangers_and_nonsense_are_refused() {
     let cluster = Cluster::new(1).await;
