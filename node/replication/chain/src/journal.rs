@@ -11,7 +11,7 @@
 //! After a crash [`Journal::open`] gives the inputs back, to be replayed, and the
 //! [guard](SignRefused) remembers what was signed.
 //!
-//! Read next: `guard` (the rule), `layout` (the bytes), `open` and `scan` (recovery), `disk` (the file).
+//! Read next: `guard` (the rule), `layout` (the bytes), `open` and `scan` (recovery), `generation`, `disk` (the file).
 //!
 //! Assertions here check only the journal's own accounting. Damage on the disk gives a [`JournalError`] or a warning.
 //!
@@ -34,6 +34,7 @@
 
 mod disk;
 mod error;
+mod generation;
 mod guard;
 mod layout;
 mod open;
@@ -89,6 +90,8 @@ pub struct Journal {
     /// A crash before this start may have lost signatures up to this height: see [`Journal::learn`]. It is the tip of
     /// the store at the start if the journal had reached that tip, and otherwise 0.
     maybe_torn_up_to: Height,
+    /// The number of the next generation, if the present one has no secret number.
+    secret_generation: u64,
 }
 
 impl std::fmt::Debug for Journal {
@@ -284,7 +287,7 @@ impl Journal {
         self.pending.clear();
         self.must_sync = false;
         self.synced_bytes = 0;
-        self.slot.generation += 1;
+        self.slot.generation = generation::next(self.slot.generation, self.secret_generation);
         self.slot.height = height;
         self.slot.floor = self.slot.floor.max(height);
         self.slot.attested_bytes = 0;

@@ -12,6 +12,7 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 use super::{
     Disk, Journal, JournalError, JournalRecord,
     disk::FileDisk,
+    generation,
     guard::Guard,
     layout::{Owner, RECORDS_START, Slot, SlotPage},
     scan::{Scanned, read_all, scan},
@@ -47,7 +48,9 @@ impl Journal {
             return Err(JournalError::io("clearing what an earlier start left")(error));
         }
         let disk = FileDisk::create(&temporary).map_err(JournalError::io("making"))?;
-        let journal = Self::format(Box::new(disk), Owner { chain, key }, Some(GROWTH_BYTES))?;
+        let owner = Owner { chain, key };
+        let journal =
+            Self::format(Box::new(disk), owner, Some(GROWTH_BYTES), generation::draw_secret())?;
         renameat_with(CWD, &temporary, CWD, path, RenameFlags::NOREPLACE)
             .map_err(io::Error::from)
             .map_err(in_file(path))
@@ -58,13 +61,13 @@ impl Journal {
         Ok(journal)
     }
 
-    /// Does [`Journal::create`] on any disk. No zeros are written ahead of the records.
+    /// Does [`Journal::create`] on a simulated disk: it draws no random number, and writes no zeros ahead.
     pub fn create_on(
         disk: Box<dyn Disk>,
         chain: ChainId,
         key: PublicKey,
     ) -> Result<Self, JournalError> {
-        Self::format(disk, Owner { chain, key }, None)
+        Self::format(disk, Owner { chain, key }, None, generation::SECRET_MIN)
     }
 
     /// Opens a journal. `tip` is the height of the last block in the store: nothing at or below it is ever
@@ -81,19 +84,29 @@ impl Journal {
             io::ErrorKind::WouldBlock => JournalError::Locked { path: path.display().to_string() },
             _ => JournalError::io("opening")(error),
         })?;
-        let (mut journal, recovered) = Self::open_on(Box::new(disk), chain, key, tip)?;
+        let owner = Owner { chain, key };
+        let (mut journal, recovered) =
+            Self::recover(Box::new(disk), owner, tip, generation::draw_secret())?;
         journal.growth_bytes = Some(GROWTH_BYTES);
         Ok((journal, recovered))
     }
 
-    /// Does [`Journal::open`] on any disk. No zeros are written ahead of the records.
+    /// Does [`Journal::open`] on a simulated disk: it draws no random number, and writes no zeros ahead.
     pub fn open_on(
         disk: Box<dyn Disk>,
         chain: ChainId,
         key: PublicKey,
         tip: Height,
     ) -> Result<(Self, Recovered), JournalError> {
-        let owner = Owner { chain, key };
+        Self::recover(disk, Owner { chain, key }, tip, generation::SECRET_MIN)
+    }
+
+    fn recover(
+        disk: Box<dyn Disk>,
+        owner: Owner,
+        tip: Height,
+        secret_generation: u64,
+    ) -> Result<(Self, Recovered), JournalError> {
         let image = read_all(disk.as_ref())?;
         let mut warnings = Vec::new();
         let Scanned {
@@ -142,6 +155,7 @@ impl Journal {
             must_sync: false,
             synced_bytes: end,
             growth_bytes: None,
+            secret_generation,
         };
         // The bytes may be in the page cache only. They must be durable before anything depends on them, and
         // before the other slot is written.
@@ -173,10 +187,11 @@ impl Journal {
         disk: Box<dyn Disk>,
         owner: Owner,
         growth_bytes: Option<u64>,
+        secret_generation: u64,
     ) -> Result<Self, JournalError> {
         let slot = Slot {
             sequence: 1,
-            generation: 1,
+            generation: secret_generation,
             height: Height(1),
             floor: Height(1),
             attested_bytes: 0,
@@ -194,6 +209,7 @@ impl Journal {
             synced_bytes: 0,
             growth_bytes,
             maybe_torn_up_to: Height(0),
+            secret_generation,
         };
         journal.write(0, &owner.encode_header())?;
         journal.write(SlotPage::First.offset(), &encoded_slot)?;

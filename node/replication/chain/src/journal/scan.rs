@@ -7,6 +7,7 @@
 use super::{
     JournalError,
     disk::Disk,
+    generation,
     layout::{
         ALIGN, JournalRecord, Owner, PAGE_BYTES, RECORD_HEADER_BYTES, RECORDS_START, Slot, SlotPage,
     },
@@ -79,7 +80,7 @@ pub(super) fn scan(
     let mut offset = end;
     while offset + RECORD_HEADER_BYTES <= area.len() {
         let raw = match owner.read_record(area, offset) {
-            Some(raw) if raw.stamp.generation >= slot.generation => raw,
+            Some(raw) if generation::can_follow(slot.generation, raw.stamp.generation) => raw,
             _ => {
                 offset += ALIGN;
                 continue;

@@ -218,6 +218,46 @@ fn a_dropped_vote_of_a_lost_generation_never_replaces_the_vote_that_was_sent() {
 }
 
 #[test]
+fn a_record_inside_an_old_input_closes_no_height() {
+    for generation in [3, 1000, 3 << 61, u64::MAX] {
+        let mut forged = Vec::new();
+        let stamp = Stamp { generation, height: Height(1_000_000), synced_bytes: 8 };
+        Owner { chain: CHAIN, key: KEY }.write_record(&mut forged, stamp, KIND_INPUT, |_| {});
+        // One of these copies is aligned.
+        forged.push(0);
+        let input = [vec![0; 1000], forged.repeat(ALIGN)].concat();
+
+        let (disk, mut journal) = new();
+        journal.append(&input, Some(sign(SignKind::Prevote, 1, 0, 1))).unwrap();
+        journal.sync().unwrap();
+        journal.reset(Height(2)).unwrap();
+        journal.append(b"x", Some(sign(SignKind::Prevote, 2, 0, 2))).unwrap();
+        journal.sync().unwrap();
+
+        let (_, recovered) = open(&disk, 1);
+        assert_eq!(recovered.may_sign_from, Height(2), "generation {generation}");
+        assert_eq!(recovered.records, [JournalRecord::Input(b"x".to_vec())]);
+    }
+}
+
+#[test]
+fn a_file_gets_a_secret_generation_also_if_an_earlier_program_made_it() {
+    let directory = cairn_testing::Scratch::new("journal");
+    let path = directory.0.join("journal");
+    let mut journal = Journal::create(&path, CHAIN, KEY).unwrap();
+    let created = journal.slot.generation;
+    journal.slot.generation = 1;
+    journal.write_slot().unwrap();
+    drop(journal);
+
+    let (mut journal, _) = Journal::open(&path, CHAIN, KEY, Height(0)).unwrap();
+    journal.reset(Height(2)).unwrap();
+    let upgraded = journal.slot.generation;
+    assert!(created > generation::SECRET_MIN && upgraded > generation::SECRET_MIN);
+    assert_ne!(created, upgraded);
+}
+
+#[test]
 fn damage_to_any_byte_that_was_synced_never_loses_a_signature_silently() {
     let Run { disk, sent, .. } = run();
     let whole = disk.bytes();

@@ -1,0 +1,31 @@
+//! The numbers of generations, which clients must not be able to guess.
+//!
+//! Recovery searches the remains of old bodies for records, and a transaction can contain any bytes, also a record with
+//! a valid checksum. Its stamp could close any number of heights. So a journal counts its generations from a secret
+//! number, and believes only stamps that are near its own generation.
+
+use cairn_base::clock::random;
+
+/// Secret numbers are at least this. Journals of earlier programs count from 1, and get one with their next generation.
+pub(super) const SECRET_MIN: u64 = 1 << 62;
+
+/// A crash or damage can lose the slots of as many generations as a node stores blocks without a signature. A guess
+/// falls into this distance once in 2^34 times.
+const AHEAD_MAX: u64 = 1 << 28;
+
+/// A random number from [`SECRET_MIN`] up to twice that, so that counting on never overflows.
+pub(super) fn draw_secret() -> u64 {
+    SECRET_MIN + u64::from_be_bytes(random()) % SECRET_MIN
+}
+
+/// The generation after `current`.
+pub(super) fn next(current: u64, secret: u64) -> u64 {
+    if current < SECRET_MIN { secret } else { current + 1 }
+}
+
+/// Whether the journal can have written a stamp of generation `stamped` since it began generation `current`.
+pub(super) fn can_follow(current: u64, stamped: u64) -> bool {
+    // The lost slot may be the one that had the first secret number.
+    let ahead_max = if current < SECRET_MIN { 2 * SECRET_MIN } else { AHEAD_MAX };
+    stamped.checked_sub(current).is_some_and(|ahead| ahead <= ahead_max)
+}
