@@ -210,13 +210,13 @@ pub struct BlockchainClusterSpec {
     pub monitoring: MonitoringSpec,
 
     /// Names of validators whose pods are stopped at once, even if the quorum is lost. Their
-    /// volumes are kept. None by default.
+    /// volumes are kept, unless their claims are being deleted. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Set)]
     #[schemars(length(max = 31), inner(length(max = 20)))]
     pub fenced_validators: Vec<String>,
 
-    /// True stops all pods and keeps all volumes. paused takes precedence. False by default.
+    /// True stops all pods and keeps all volumes; a pod whose claim is being deleted runs on. paused takes precedence. False by default.
     #[serde(default)]
     pub suspend: bool,
 

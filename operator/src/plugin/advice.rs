@@ -20,7 +20,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::Resizing,              "nothing: the volumes grow while they are in use"),
     (Reason::Provisioning,          "if it stays, look at the claims: kubectl describe pvc"),
     (Reason::ChangingStore,         "nothing, unless the message names an obstacle; keep TiKV until status.store has changed"),
-    (Reason::Suspending,            "nothing: the validators are being stopped"),
+    (Reason::Suspending,            "nothing, unless the message names a volume: the validators are being stopped"),
     (Reason::Joining,               "nothing, unless it stays: kubectl cairn logs LEDGER has the reason"),
     (Reason::Restoring,             "nothing: the chain continues once every validator of the backup runs"),
     (Reason::UpgradePending,        "every validator has to run this version, and other organisations have to set the same chain.protocol"),

@@ -1,4 +1,4 @@
-//! Stops, starts, adds, moves and removes validators, and asks before that takes the quorum.
+//! Stops, starts, adds, moves and removes validators, and asks before that takes the quorum or a volume.
 //! Patches are built with `json!`, because they are not whole objects.
 
 use std::{cell::Cell, collections::BTreeSet};
@@ -194,13 +194,26 @@ pub(super) fn reported(cluster: &BlockchainCluster) -> &[MemberStatus] {
 }
 
 fn confirm_stop(cluster: &BlockchainCluster, Stop { member, yes }: &Stop) -> Result<(), String> {
-    let Some(loss) = quorum_loss(cluster, &member.validator) else { return Ok(()) };
-    eprintln!("Warning: {loss}");
+    let losses = [volume_loss(cluster), quorum_loss(cluster, &member.validator)];
+    if losses.iter().all(Option::is_none) {
+        return Ok(());
+    }
+    for loss in losses.iter().flatten() {
+        eprintln!("Warning: {loss}");
+    }
     if *yes || is_confirmed(&format!("Stop {}?", member.validator)) {
         Ok(())
     } else {
         Err("nothing was changed; --yes goes on without asking".into())
     }
+}
+
+/// A sentence, if a claim lasts only as long as its pod. It applies to every validator, because the status may name
+/// only one of several such claims.
+fn volume_loss(cluster: &BlockchainCluster) -> Option<String> {
+    let reason = Reason::VolumeTerminating.to_string();
+    let condition = cluster.conditions().iter().find(|it| it.reason == reason)?;
+    Some(condition.message.clone())
 }
 
 /// A sentence, if the others are no quorum without this validator. Fences are read from the spec, because
@@ -229,4 +242,29 @@ fn quorum_loss(cluster: &BlockchainCluster, stopped: &str) -> Option<String> {
             missing.join(", ")
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stop_warns_of_a_claim_that_is_being_deleted() {
+        for (reason, warning) in [("VolumeTerminating", Some("it goes")), ("VolumeLost", None)] {
+            let condition = json!({
+                "type": "StorageHealthy",
+                "status": "False",
+                "reason": reason,
+                "message": "it goes",
+                "lastTransitionTime": "2030-01-01T00:00:00Z",
+            });
+            let cluster = json!({
+                "metadata": { "name": "demo" },
+                "spec": { "validators": [{ "name": "alice" }], "suspend": true },
+                "status": { "conditions": [condition] },
+            });
+            let cluster = serde_json::from_value(cluster).unwrap();
+            assert_eq!(volume_loss(&cluster).as_deref(), warning, "{reason}");
+        }
+    }
 }
