@@ -211,7 +211,7 @@ impl<'a> Stop<'a> {
     }
 
     /// Without reports about them, remote validators count if there are other local validators, and all of
-    /// those vote unless they are fenced.
+    /// those vote unless they are fenced. The planner is stricter: it also needs one of them to vote.
     fn may_assume_remote_votes(&self) -> bool {
         let local: Vec<_> = self.others().filter(|voter| !self.is_remote(voter.name)).collect();
         !local.is_empty()

@@ -247,7 +247,8 @@ impl Journal {
     ///
     /// If the journal had reached the tip of the store at the start, a missing signature up to that height
     /// proves nothing, and gives false: a crash can keep the first records of the next height, which
-    /// overwrite the signature's record, and lose the slot that holds the signature.
+    /// overwrite the signature's record, and lose the slot that holds the signature. A journal that was further behind
+    /// gets no such excuse: a crash can rarely cause that too, but a copy must not pass unnoticed.
     pub fn learn(&mut self, seen: OwnSignature) -> Result<bool, JournalError> {
         if self.slot.guard.covers(&seen) {
             return Ok(false);

@@ -210,8 +210,8 @@ impl Class {
         schema.check_except(document, ROOT, &envelopes, rules, meter)
     }
 
-    /// Whether it has rules for every transaction of an asset. Only a shard enforces them too, so such an asset cannot
-    /// move to any other ledger.
+    /// Whether it has rules for every transaction of an asset. Such an asset can move only to a shard, because
+    /// no other ledger enforces these rules.
     pub fn restricts_transfers(&self) -> bool {
         let seals_metadata = self.sealed.iter().any(|sealed| sealed.field.starts_with("metadata"));
         seals_metadata || self.salted || self.metadata_schema.is_some()

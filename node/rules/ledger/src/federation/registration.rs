@@ -1,8 +1,8 @@
 //! Registrations: a member replaces the consensus key of its own validator.
 //!
 //! A registration is a CREATE by the member key. It names its chain and the key that it replaces, so it
-//! takes effect once, and on one chain. In protocol 2 the chain and that key are in the metadata, and only
-//! admission checks them. From protocol 3 on they are in `asset.data`, and blocks check them too.
+//! takes effect once, and on one chain. From protocol 3 on both are in `asset.data`, and blocks check
+//! them. In protocol 2 they are in the metadata: only admission checks the chain, and nothing checks the key.
 //!
 //! A recovery document is passed around before anybody has agreed to it. So its registrations are marked,
 //! and count in no other block: in protocol 2 by the admission, from protocol 3 on by a rule.
