@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: cc712ddae115f46af4eddc4e9b6f4093
+    cairndb.io/schema-hash: 4a91547ae9a53a6b951f535b9c111509
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -1167,7 +1167,7 @@ spec:
                   fencedValidators:
                     description: >-
                       Names of validators whose pods are stopped at once, even if the quorum is lost.
-                      Their volumes are kept. None by default.
+                      Their volumes are kept, unless their claims are being deleted. None by default.
                     items:
                       maxLength: 20
                       type: string
@@ -3338,8 +3338,8 @@ spec:
                   suspend:
                     default: false
                     description: >-
-                      True stops all pods and keeps all volumes. paused takes precedence. False by
-                      default.
+                      True stops all pods and keeps all volumes; a pod whose claim is being deleted
+                      runs on. paused takes precedence. False by default.
                     type: boolean
                   tikv:
                     description: The TiKV cluster, if `order` or `store` uses one. The operator does not run it.

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 69644c089374b54806145193f5864129
+    cairndb.io/schema-hash: 40b2e0080e7204cc408d9918b6a58a65
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -886,7 +886,7 @@ spec:
               fencedValidators:
                 description: >-
                   Names of validators whose pods are stopped at once, even if the quorum is lost.
-                  Their volumes are kept. None by default.
+                  Their volumes are kept, unless their claims are being deleted. None by default.
                 items:
                   maxLength: 20
                   type: string
@@ -3057,8 +3057,8 @@ spec:
               suspend:
                 default: false
                 description: >-
-                  True stops all pods and keeps all volumes. paused takes precedence. False by
-                  default.
+                  True stops all pods and keeps all volumes; a pod whose claim is being deleted
+                  runs on. paused takes precedence. False by default.
                 type: boolean
               tikv:
                 description: The TiKV cluster, if `order` or `store` uses one. The operator does not run it.
