@@ -96,7 +96,8 @@ pub struct Journal {
 
 impl std::fmt::Debug for Journal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Journal({:?}, {} bytes synced)", self.slot, self.synced_bytes)
+        // Not the whole slot, whose generation is secret.
+        write!(f, "Journal(height {}, {} bytes synced)", self.slot.height, self.synced_bytes)
     }
 }
 

@@ -18,14 +18,23 @@ pub(super) fn draw_secret() -> u64 {
     SECRET_MIN + u64::from_be_bytes(random()) % SECRET_MIN
 }
 
+pub(super) fn is_secret(generation: u64) -> bool {
+    generation >= SECRET_MIN
+}
+
 /// The generation after `current`.
 pub(super) fn next(current: u64, secret: u64) -> u64 {
-    if current < SECRET_MIN { secret } else { current + 1 }
+    if is_secret(current) { current + 1 } else { secret }
+}
+
+/// A secret number that is at least `known`, which a client may have chosen.
+pub(super) fn secret_from(known: u64, secret: u64) -> u64 {
+    known.max(SECRET_MIN) + (secret - SECRET_MIN)
 }
 
 /// Whether the journal can have written a stamp of generation `stamped` since it began generation `current`.
 pub(super) fn can_follow(current: u64, stamped: u64) -> bool {
     // The lost slot may be the one that had the first secret number.
-    let ahead_max = if current < SECRET_MIN { 2 * SECRET_MIN } else { AHEAD_MAX };
-    stamped.checked_sub(current).is_some_and(|ahead| ahead <= ahead_max)
+    let highest = if is_secret(current) { current } else { 2 * SECRET_MIN };
+    (current..=highest.saturating_add(AHEAD_MAX)).contains(&stamped)
 }

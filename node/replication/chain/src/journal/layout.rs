@@ -257,6 +257,12 @@ impl Owner {
     }
 }
 
+/// The generation of the record at an offset of `area`, if a record begins there. The checksum is not compared.
+pub(super) fn unchecked_generation(area: &[u8], offset: usize) -> Option<u64> {
+    let after_length = offset + CHECKSUM_BYTES + size_of::<u32>();
+    Reader::new("journal record", area.get(after_length..)?).u64().ok()
+}
+
 /// A record with a valid checksum, whose payload is not decoded yet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RawRecord<'a> {

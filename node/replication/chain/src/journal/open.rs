@@ -101,7 +101,7 @@ impl Journal {
         Self::recover(disk, Owner { chain, key }, tip, generation::SECRET_MIN)
     }
 
-    fn recover(
+    pub(super) fn recover(
         disk: Box<dyn Disk>,
         owner: Owner,
         tip: Height,
@@ -116,8 +116,9 @@ impl Journal {
             end,
             stale_end,
             highest_generation,
+            has_secret,
             is_damaged,
-        } = scan(&owner, &image, &mut warnings)?;
+        } = scan(&owner, &image, tip, &mut warnings)?;
 
         let next = tip.next();
         // The journal begins a height only once the block before it is stored.
@@ -164,7 +165,11 @@ impl Journal {
             records = Vec::new();
             // A crash can lose the slot and the first record of a generation, and keep later records. They would
             // become valid again if the journal reused that generation.
-            journal.slot.generation = highest_generation;
+            journal.slot.generation = if has_secret {
+                highest_generation
+            } else {
+                generation::secret_from(highest_generation, secret_generation)
+            };
             // The new slot stores the raised floor. A later start could not compute it again, because the next records
             // overwrite the damaged ones.
             journal.begin_generation(journal.slot.height.max(next))?;

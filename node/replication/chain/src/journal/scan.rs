@@ -4,12 +4,15 @@
 //! A record is *damaged* if it was synced and cannot be read. The *gap* is the first place where no record of the
 //! current generation can be read. [`crate::journal`] has the argument, and the module `layout` the bytes.
 
+use cairn_ledger::ids::Height;
+
 use super::{
     JournalError,
     disk::Disk,
     generation,
     layout::{
-        ALIGN, JournalRecord, Owner, PAGE_BYTES, RECORD_HEADER_BYTES, RECORDS_START, Slot, SlotPage,
+        ALIGN, JournalRecord, Owner, PAGE_BYTES, RECORD_HEADER_BYTES, RECORDS_START, Slot,
+        SlotPage, unchecked_generation,
     },
 };
 
@@ -26,6 +29,8 @@ pub(super) struct Scanned {
     pub(super) stale_end: u64,
     /// The highest generation of the slot and of all whole records, including those behind the gap.
     pub(super) highest_generation: u64,
+    /// Whether the records before the gap have a secret generation. Otherwise a client may have forged those behind it.
+    pub(super) has_secret: bool,
     /// Whether a record that was synced cannot be read.
     pub(super) is_damaged: bool,
 }
@@ -37,10 +42,11 @@ pub(super) fn read_all(disk: &dyn Disk) -> Result<Vec<u8>, JournalError> {
     Ok(image)
 }
 
-/// Reads the newest slot and its records from `image`, which is the whole file.
+/// Reads the newest slot and its records from `image`, which is the whole file. `tip` is that of the store.
 pub(super) fn scan(
     owner: &Owner,
     image: &[u8],
+    tip: Height,
     warnings: &mut Vec<String>,
 ) -> Result<Scanned, JournalError> {
     let header = page_at(image, 0).ok_or(JournalError::Corrupt { what: "the header" })?;
@@ -73,25 +79,29 @@ pub(super) fn scan(
 
     // Whole records may follow the gap. Their stamps show whether the bytes of the gap were synced. Their signatures are
     // not needed: if the gap is torn, none of them was sent, and if it is damaged, their height is closed.
+    let has_secret = generation::is_secret(slot.generation);
+    // Without a secret, a stamp may be a client's. It then closes at most the height in progress.
+    let height_max = if has_secret { Height(u64::MAX) } else { tip.next() };
     let mut stale_end = end;
     let mut highest_generation = slot.generation;
     let mut synced_bytes = slot.attested_bytes;
     let mut has_lost_first_record = false;
     let mut offset = end;
     while offset + RECORD_HEADER_BYTES <= area.len() {
-        let raw = match owner.read_record(area, offset) {
-            Some(raw) if generation::can_follow(slot.generation, raw.stamp.generation) => raw,
-            _ => {
-                offset += ALIGN;
-                continue;
-            }
+        // The generation comes first, so that lengths inside a body cost no checksum.
+        let is_plausible = unchecked_generation(area, offset)
+            .is_some_and(|stamped| generation::can_follow(slot.generation, stamped));
+        let raw = if is_plausible { owner.read_record(area, offset) } else { None };
+        let Some(raw) = raw else {
+            offset += ALIGN;
+            continue;
         };
         // Records of a later generation were synced, and both its slot and its first record are lost. The damage is
         // then at the height of that generation. A stamp without synced bytes proves no damage: it is from the first
         // write of its generation, which a crash may have torn.
         if raw.stamp.generation > slot.generation && raw.stamp.synced_bytes > 0 {
             slot.generation = raw.stamp.generation;
-            slot.height = raw.stamp.height;
+            slot.height = slot.height.max(raw.stamp.height.min(height_max));
             has_lost_first_record = true;
         }
         highest_generation = highest_generation.max(raw.stamp.generation);
@@ -109,7 +119,16 @@ pub(super) fn scan(
     let end = end as u64;
     let stale_end = stale_end as u64;
     let is_damaged = has_lost_first_record || synced_bytes > end;
-    Ok(Scanned { slot, slot_page, records, end, stale_end, highest_generation, is_damaged })
+    Ok(Scanned {
+        slot,
+        slot_page,
+        records,
+        end,
+        stale_end,
+        highest_generation,
+        has_secret,
+        is_damaged,
+    })
 }
 
 fn read_newest_slot(

@@ -217,26 +217,46 @@ fn a_dropped_vote_of_a_lost_generation_never_replaces_the_vote_that_was_sent() {
     }
 }
 
+/// A journal that has signed at height 2, above an input of height 1 that contains a record with this stamp.
+fn with_forged_record(stamp: Stamp, own_generation: u64) -> SimulatedDisk {
+    let mut forged = Vec::new();
+    Owner { chain: CHAIN, key: KEY }.write_record(&mut forged, stamp, KIND_INPUT, |_| {});
+    // One of the copies is aligned.
+    forged.push(0);
+    let input = [vec![0; 1000], forged.repeat(ALIGN)].concat();
+
+    let (disk, mut journal) = new();
+    journal.slot.generation = 1;
+    journal.secret_generation = own_generation;
+    journal.append(&input, Some(sign(SignKind::Prevote, 1, 0, 1))).unwrap();
+    journal.sync().unwrap();
+    journal.reset(Height(2)).unwrap();
+    journal.append(b"x", Some(sign(SignKind::Prevote, 2, 0, 2))).unwrap();
+    journal.sync().unwrap();
+    disk
+}
+
 #[test]
 fn a_record_inside_an_old_input_closes_no_height() {
     for generation in [3, 1000, 3 << 61, u64::MAX] {
-        let mut forged = Vec::new();
         let stamp = Stamp { generation, height: Height(1_000_000), synced_bytes: 8 };
-        Owner { chain: CHAIN, key: KEY }.write_record(&mut forged, stamp, KIND_INPUT, |_| {});
-        // One of these copies is aligned.
-        forged.push(0);
-        let input = [vec![0; 1000], forged.repeat(ALIGN)].concat();
-
-        let (disk, mut journal) = new();
-        journal.append(&input, Some(sign(SignKind::Prevote, 1, 0, 1))).unwrap();
-        journal.sync().unwrap();
-        journal.reset(Height(2)).unwrap();
-        journal.append(b"x", Some(sign(SignKind::Prevote, 2, 0, 2))).unwrap();
-        journal.sync().unwrap();
-
-        let (_, recovered) = open(&disk, 1);
+        let (_, recovered) = open(&with_forged_record(stamp, generation::SECRET_MIN), 1);
         assert_eq!(recovered.may_sign_from, Height(2), "generation {generation}");
         assert_eq!(recovered.records, [JournalRecord::Input(b"x".to_vec())]);
+    }
+}
+
+#[test]
+fn without_a_secret_a_forged_record_closes_one_height_and_chooses_no_generation() {
+    let owner = Owner { chain: CHAIN, key: KEY };
+    let forged_generation = 3 << 61;
+    for height in [Height(1), Height(1_000_000)] {
+        let stamp = Stamp { generation: forged_generation, height, synced_bytes: 8 };
+        let disk = Box::new(with_forged_record(stamp, 2));
+        let secret = generation::SECRET_MIN + 1234;
+        let (journal, recovered) = Journal::recover(disk, owner, Height(1), secret).unwrap();
+        assert_eq!(recovered.may_sign_from, Height(3), "height {height}");
+        assert!(journal.slot.generation > forged_generation + 1234);
     }
 }
 
