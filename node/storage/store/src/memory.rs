@@ -50,6 +50,8 @@ struct Maps {
     state: StateHash,
     /// The blocks that are not pruned.
     blocks: BTreeMap<Height, Arc<Block>>,
+    /// Pruning leaves all rows in the maps. Lists still fail like those of an index that lacks the rows of the pruned
+    /// blocks. Only the lists of unspent outputs answer at every height.
     pruned_to: PrunedTo,
     unspent: HashMap<OutputReference, OutputRow>,
     /// The spender of each spent output, and the entries of the registry, which have the same form.

@@ -23,6 +23,7 @@ use crate::{StoreError, files::io_error};
 /// Opens a tree, or creates an empty one.
 pub fn open(path: &Path, cache_bytes: u64) -> Result<Database, fjall::Error> {
     let builder = Database::builder(path).cache_size(cache_bytes);
+    // These numbers bound the open files and the threads of each tree, because a process has several trees.
     builder.max_cached_files(Some(64)).worker_threads(1).open()
 }
 

@@ -290,8 +290,9 @@ impl TikvStore {
         Ok(store)
     }
 
-    /// Compares the rows in TiKV and the index with the blocks, and the blocks with their certificates and the state in
-    /// their headers. Wrong rows are written again, and a wrong index is rebuilt.
+    /// Compares the rows in TiKV and the index with the blocks. From the genesis up to the first block that it cannot
+    /// check, it also compares each block with its parent and the state in its header. Wrong rows are written again,
+    /// and a wrong index is rebuilt.
     ///
     /// # Errors
     /// [`StoreError::Unreachable`] when TiKV does not respond.

@@ -187,8 +187,8 @@ pub trait StoreReader: Send + Sync + 'static {
     fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError>;
 
     /// The length of a list of unspent outputs after a block. An index reads no output for it, so it also counts those
-    /// of another list with the same 48-bit hash. `None` at a height that is too old to count without reading the
-    /// history.
+    /// of another list with the same 48-bit hash. `None` if it would have to read the history: the height is too old,
+    /// or the index's lists are being built or are far behind.
     fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError> {
         let all = UnspentRange::first(list, as_of, usize::MAX);
         Ok(Some(all.read_all(|range| self.unspent_outputs(range))?.len()))
@@ -293,6 +293,9 @@ pub trait Maintenance {
     /// Replaces a block of [`Maintenance::damaged`] by the copy of a peer, or adds a block from before the
     /// snapshot that the store began with. The embedded store ignores other blocks. The store in TiKV writes an intact
     /// block again, and rejects a block above its tip.
+    ///
+    /// A store knows only the validators of the genesis, so it verifies the signatures of a certificate only in
+    /// protocol 1. The caller must have proven a block of a later protocol.
     ///
     /// # Errors
     /// [`StoreError::Foreign`] when the certificate is not valid for the block, or the block does not fit between its

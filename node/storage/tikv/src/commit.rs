@@ -65,7 +65,8 @@ pub(crate) enum CommitProof {
     AllValues(Vec<Write>),
     /// Only the last key of a transaction with sorted rows. `tikv-client` sends the keys region by region, and stops at
     /// a region that PD cannot name. So if any key is unsent, the last key is too. One case goes unnoticed: the
-    /// transaction spans two regions, and the first region splits while PD is unreachable.
+    /// transaction spans two regions, and the first region splits while PD is unreachable. So only `Client::put_each`
+    /// uses this proof, and its callers must be able to detect and restore a missing row.
     LastKey(Vec<u8>),
 }
 

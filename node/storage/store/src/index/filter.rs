@@ -3,7 +3,8 @@
 //! Each [run](super::run) has one for each family with point lookups, so that most absent keys cost no read of the
 //! disk.
 
-/// A run with more keys in a family has no filter for it. There are few such runs, and so memory stays bounded.
+/// A run with more keys in a family has no filter for it, which bounds the memory of a filter. Each lookup then reads
+/// the disk for that run, but merges leave only few runs of this size.
 const KEYS_MAX: u64 = 8 << 20;
 /// About one of 200 absent keys passes.
 const KEYS_PER_WORD: u64 = 4;

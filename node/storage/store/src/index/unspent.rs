@@ -4,9 +4,9 @@
 //! equal entries cancel: at once in memory, and otherwise when their runs are read or merged. So a list costs what it
 //! holds, however long its history is.
 //!
-//! The lists follow from the rows of the index alone, behind the commits. A read first adds the blocks that they lack.
-//! Lists that are missing or damaged are built again, and meanwhile a read looks at all outputs that its owner or
-//! asset ever had.
+//! The lists follow from the rows of the index alone, behind the commits. A read first adds the blocks that they lack,
+//! up to a limit. Lists that are missing or damaged are built again. While they cannot answer, a read looks at all
+//! outputs that its owner or asset ever had.
 //!
 //! | module | does |
 //! |---|---|
@@ -59,7 +59,7 @@ pub(super) struct UnspentLists {
     /// The number of entries that the index has got since the thread last advanced the lists. To request any other
     /// work, such as a build or a merge, [`Self::request_work`] raises it to at least [`BACKLOG_MAX`].
     backlog: AtomicUsize,
-    /// The pairs of cancelled entries that reads have passed since all runs were merged.
+    /// The number of cancelled pairs of entries that reads have skipped since a merge of all runs last began.
     passed: AtomicU64,
 }
 

@@ -344,6 +344,7 @@ fn load(path: &Path) -> Result<Option<(SaveProgress, Content)>, StoreError> {
     else {
         return Ok(None);
     };
+    // The file has all rows of its own save. A tree that a crash has left is ignored, and the next move replaces it.
     if progress.in_tree == 0 {
         return Ok(Some((progress, content)));
     }

@@ -54,8 +54,8 @@ impl TikvStore {
         Ok(count)
     }
 
-    /// Checks that the first blocks of a gap are certified, and form a chain with the stored blocks
-    /// around the gap.
+    /// Checks that the first blocks of a gap pass `certified::check`, and form a chain with the stored blocks around
+    /// the gap. From protocol 2 on, the caller has verified the signatures of their certificates.
     fn check_fills_gap(&self, blocks: &[Block], gap: &Range<Height>) -> Result<(), StoreError> {
         // The block before the gap may be pruned or damaged. The first block is then not compared with its parent.
         let mut parent = self.parent_id(gap.start)?;

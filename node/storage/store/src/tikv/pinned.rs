@@ -55,6 +55,7 @@ impl PinFile {
             replace(&path, |file| file.write_all_at(&[0; 2 * SLOT_BYTES], 0))?;
         }
         let bytes = fs::read(&path).map_err(io_error("reading", &path))?;
+        // A file without an intact slot counts as new. This start then cannot detect a rollback of TiKV.
         let newest = decode_slots(&bytes).max_by_key(|slot| slot.writes);
         let file = File::options().write(true).open(&path).map_err(io_error("opening", &path))?;
         Ok(Self { path, file, newest })

@@ -254,7 +254,7 @@ impl RemoteBlocks {
             self.tikv.keyring.renew_damaged_part(block.header.height)?;
         }
         // The copy of an erased or distrusted block may differ from the stored block. It gets a new key, so that the
-        // stored bytes become unreadable.
+        // stored bytes become unreadable. A version in clear stays readable until an erasure or a pruning deletes it.
         let (with_new_key, with_old_key): (Vec<_>, Vec<_>) = blocks.iter().partition(|block| {
             block.marks().next().is_some() || self.is_distrusted(block.header.height)
         });

@@ -15,6 +15,7 @@ impl TikvStore {
         certified::check(block, self.blocks.genesis())?;
         let header = &block.header;
         // The id covers the parent, so a known id decides alone.
+        // If neither neighbour can be read, only the certificate proves the copy.
         let fits = match self.known_id(header.height)? {
             Some(id) => id == header.id(),
             None => self.parent_id(header.height)?.is_none_or(|id| id == header.parent),

@@ -1,5 +1,8 @@
-//! Checks every block against its certificate, its parent and the state that it names, and the index against the
-//! blocks.
+//! Reads every kept block, and checks its rows in TiKV and in the index against it.
+//!
+//! The read checks a block's keyed hashes and its Merkle root, and in protocol 1 the signatures of its certificate. The
+//! parent and the state that a block names are checked only while the state can be computed from the genesis: not in a
+//! pruned store, and not after a block that is absent, damaged or not in the index.
 //!
 //! A missing or wrong key is written again, because it follows from a certified block; a foreign row is removed. A
 //! missing block is fetched from a peer ([`Scrub::repair`]), and a wrong index is rebuilt.
@@ -95,7 +98,8 @@ pub(super) struct Pass {
     next: Height,
     /// The tip when the pass began or was resumed.
     last: Height,
-    /// `None` after a missing block, from which on the state cannot be computed.
+    /// `None` from the first block on that is pruned, missing or wrong, or that the index cannot confirm. The later
+    /// states cannot be computed then.
     chain_state: Option<ChainState>,
     began_ms: u64,
     /// Whether the files of the index have been checked, which comes first.
@@ -412,7 +416,8 @@ impl Scrub {
             }
             report.removed += foreign.len() as u64;
             if !foreign.is_empty() {
-                // This is not retried: a commit may replace such a row meanwhile. A repeated step scans again first.
+                // A commit may replace such a row after the scan. The removal then damages its block, which a peer has
+                // to supply. A retry would prolong that risk, so an error ends the step, and its repetition scans anew.
                 self.tikv.remove_each(foreign)?;
                 self.findings.mark_repaired(Problem::WrongRow);
             }

@@ -142,7 +142,8 @@ impl Indexer {
         match task {
             Task::Flush => head.index.weight() >= self.limits.flush_weight,
             Task::Renew => work.renewal.is_some_and(|next| !self.blocks.lacks(next)),
-            // All other work is on an index that is about to be replaced.
+            // The other tasks would work on an index that is about to be replaced. It is still flushed, because commits
+            // wait for that.
             _ if work.renewal.is_some() => false,
             Task::CatchUp => next <= head.tip.height && !self.blocks.lacks(next),
             Task::Merge => !head.index.runs_to_merge().is_empty(),
@@ -377,6 +378,8 @@ impl Indexer {
                 progress.pruned_to = self.blocks.pruned_to();
             });
             new.flush()?;
+            // Unlike in `Rebuild::run`, the new index does not become a draft first, so a crash here may lose both
+            // indexes. The next start then builds one from the same blocks and backup as this renewal.
             self.replace(head, &directory)?;
         }
         self.work.lock().counts.repaired += 1;

@@ -1,6 +1,6 @@
 //! Reads a part of a [list of unspent outputs](super). If the lists cannot be read at the wanted height, because they
-//! are being built or the height is too old, the read *passes the history*: it looks at every output that the owner or
-//! the asset ever had, and checks whether it is spent.
+//! are being built, are far behind it, or the height is too old, the read *passes the history*: it looks at every
+//! output that the owner or the asset ever had, and checks whether it is spent.
 
 use std::ops::RangeInclusive;
 

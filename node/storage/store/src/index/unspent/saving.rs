@@ -237,6 +237,8 @@ impl Index {
             let entries = if family == SECTION { entries.take() } else { None };
             FamilyEntries { filter_keys: 0, entries: entries.into_iter().flatten() }
         });
+        // Unlike `Index::merge`, this does not check whether another index has taken the directory. If the file is that
+        // index's, the next start finds a run of its lists missing, and builds them again.
         run.inspect_err(|_| remove_run(&path))
     }
 
