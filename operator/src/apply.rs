@@ -1,7 +1,8 @@
-//! Writes the steps of a plan to the API server, in order. No other module writes objects. A step that is
-//! refused or meets a name conflict holds up only what depends on it. So does an unanswered apply, which also holds up
-//! the other applies of its kind. Any other failure ends the pass. Repeating a step has no further effect, so the
-//! operator may stop after any of them.
+//! Writes the steps of a plan to the API server, in order. No other module carries out a step.
+//!
+//! A step that is refused or meets a name conflict holds up only what depends on it. So does an unanswered apply, which
+//! also holds up the other applies of its kind, and ends the pass at `UNANSWERED_KINDS_MAX` kinds. Any other failure
+//! ends it at once. Repeating a step has no further effect, so the operator may stop after any of them.
 //!
 //! Patches are built with `json!`, because they are not whole objects.
 
@@ -166,6 +167,7 @@ pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> b
     match refused.kind {
         // Every pod mounts the desired members, and an earlier version of them will do.
         Kind::ConfigMap if refused.value["data"][MEMBERS_KEY].is_string() => is_missing,
+        // The observers' StatefulSet names no validator, so it waits for the failed objects that name none either.
         Kind::ConfigMap | Kind::StatefulSet => validator_of(refused) == validator,
         Kind::PersistentVolumeClaim | Kind::ServiceAccount => {
             is_missing && validator_of(refused) == validator
@@ -257,6 +259,7 @@ impl Writer<'_> {
         let wanted = find_controller(&manifest.value["metadata"]["ownerReferences"]);
         let owners = serde_json::to_value(&existing.metadata.owner_references).unwrap_or_default();
         match find_controller(&owners) {
+            // The labels suffice for an object without an owner, such as a claim that is to outlive its cluster.
             None => Ok(()),
             owner if owner == wanted => Ok(()),
             // Garbage collection will delete it soon; then ours can be created.

@@ -104,7 +104,7 @@ impl<'a> Votes<'a> {
     #[must_use]
     pub fn margin(&self) -> Option<usize> {
         let margins = self.deciding.iter().filter_map(|report| report.quorum_margin);
-        // A validator without a quorum reports -1.
+        // Only a validator without a quorum reports -1, so a deciding one should not. It would count as no margin.
         margins.min().map(|margin| usize::try_from(margin).unwrap_or(0))
     }
 }

@@ -30,7 +30,8 @@ use crate::{
 
 /// The largest response that is read. It has room for 128 validators, each with an open election.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
-/// The longest text that is kept of a top-level field of a response. Nested texts are limited only by its size.
+/// The longest text that is kept of a top-level field of a response. A nested text is limited only by
+/// [`ANSWER_BYTES_MAX`].
 const TEXT_CHARS_MAX: usize = 512;
 /// The number of validators that are asked at the same time, over all clusters.
 const CONCURRENT_MAX: usize = 64;

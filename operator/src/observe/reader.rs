@@ -1,7 +1,8 @@
 //! Observes one cluster, from the cache or from the API server.
 //!
-//! An ordinary pass reads the [`Cache`], which may lag. A pass that would stop a validator reads everything again
-//! from the API server. Both then ask the nodes for their reports.
+//! An ordinary pass reads the [`Cache`], which may lag. A pass that would stop a validator reads the cluster and its
+//! objects again from the API server; only the other clusters, which may use the same TiKV prefix, still come from the
+//! cache. Both then ask the nodes for their reports.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

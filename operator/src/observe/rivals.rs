@@ -15,7 +15,7 @@ const PD_DEFAULT_PORT: &str = "2379";
 /// The rank of a cluster among those that want one prefix. The least keeps the prefix.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Precedence<'a> {
-    /// A cluster whose order or store is only moving to TiKV comes after all that use it already.
+    /// Whether neither its order nor its store uses TiKV yet. Such a cluster comes after all that use TiKV already.
     is_moving_to_tikv: bool,
     created: Option<Timestamp>,
     /// Decides between clusters that were created in the same second.

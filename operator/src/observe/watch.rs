@@ -138,8 +138,8 @@ impl Watches {
         self.compare_crd().await;
     }
 
-    /// Compares the installed CRD with that of this version. An older one silently drops fields, and
-    /// a removed one takes all clusters with it.
+    /// Compares the installed CRD with that of this version. An older one may drop the fields of a spec that it lacks,
+    /// and a removed one takes all clusters with it. The schema of its status is kept for `fit_to_installed_crd`.
     async fn compare_crd(&self) {
         let resource = ApiResource::from_gvk_with_plural(
             &GroupVersionKind::gvk("apiextensions.k8s.io", "v1", "CustomResourceDefinition"),
@@ -230,6 +230,7 @@ impl Watches {
                 }
             };
             if served && !self.installed().contains(&kind) {
+                // The watches run already if their first list has timed out in an earlier check.
                 running.entry(kind).or_insert_with(|| {
                     info!(kind = kind.names().kind, "is installed: watches it");
                     let watches = self.watches_of(watched);

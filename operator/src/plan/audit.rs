@@ -3,7 +3,8 @@
 //! planning: it counts votes itself, from pods and validators' reports, and spells out the names of objects.
 //!
 //! A validator is *local* if this cluster runs it, and *remote* otherwise. A plan *stops* a validator if it
-//! restarts or removes the validator's pod. The planning has the same rule for stops in `plan/guard.rs`.
+//! restarts or removes the validator's pod. The planning has the same rule for the quorum in `plan/guard.rs`. It
+//! also waits for lagging validators and for this cluster's turn, which the audit does not check.
 
 use std::collections::BTreeSet;
 

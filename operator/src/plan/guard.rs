@@ -39,6 +39,8 @@ pub(super) fn check_stop(input: &PlanInput<'_>, target: &str) -> Result<(), Expl
     }
     // The power is unknown only without a genesis or without validators, and `plan_restarts` plans no update then.
     let Some(power) = &input.checked.power else { return Ok(()) };
+    // A target that is not ready skips this wait, or two such validators would wait for each other. The quorum is
+    // checked in either case.
     if health.is_ready() && !lacks_only_remote_votes(input, power, target) {
         for other in other_local_voters(input, power, target) {
             if let Some(why) = why_not_in_step(input, other) {

@@ -89,7 +89,8 @@ pub(super) fn apply_stateful_sets(input: &PlanInput<'_>) -> Vec<PlanStep> {
 }
 
 /// Restarts validators that were voted out and are to return. No election accepts their consensus keys again,
-/// and a validator makes a new key when it starts.
+/// and a validator makes a new key when it starts. Such a validator has no vote, so its restart needs no check of the
+/// quorum.
 pub(super) fn restart_for_new_keys(input: &PlanInput<'_>) -> Vec<PlanStep> {
     let mut steps = Vec::new();
     for ValidatorSpec { name, .. } in input.changeable_validators() {

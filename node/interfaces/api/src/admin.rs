@@ -1,5 +1,7 @@
 //! The admin port: probes, Prometheus metrics and administration. It is served before the chain is
-//! founded, so it does not depend on the store.
+//! founded, so its routes must work without a chain.
+//!
+//! It has no access control, and belongs on a private network. An approval of a recovery needs a member's signature.
 
 use std::sync::Arc;
 

@@ -7,14 +7,14 @@
 //!
 //! A request has a *single* transaction or a *list*. A *check* is one pass over the requests that were taken together.
 //! Its work is counted in *steps* ([`cairn_ledger::work`]). A *rejection* is this validator's answer alone, and no
-//! block records it.
+//! block records it. Its *refusal* is the rule of the ledger that the transaction breaks in this validator's state.
 //!
 //! # A validator that is behind
 //!
 //! Consecutive requests of a client can reach different validators. So another validator may have reported an input
 //! as committed before this one has stored the block. If a transaction is rejected because something is
 //! [`Missing`], admission waits for the height of a quorum and checks the transaction again. If it cannot reach
-//! that height, the result is [`FaultDetail::Behind`], which is a transient error and no refusal.
+//! that height, the result is [`FaultDetail::Behind`], and the client gets a transient error instead of the refusal.
 
 mod checker;
 mod examination;

@@ -1,4 +1,6 @@
 //! The API's keys, tokens, rates, limits and access log, for the routes of another service.
+//!
+//! Unlike the API's `dispatch`, a guard checks no origin and sets no time limit for the handler. The service does both.
 
 use std::{fmt, sync::Arc};
 

@@ -52,8 +52,8 @@ pub(crate) async fn wait_for_federation(api: &Api) -> Result<Height, ApiError> {
     Ok(height)
 }
 
-/// The height for searches without `as_of`. It is the ledger's height, so that clients find what they just
-/// committed. If the index is far behind, or does not catch up in time, it is the height of the index.
+/// The height for searches without `as_of`. It is the height of the index, after a short wait for the ledger's last
+/// block, so that clients find what they just committed. An index that is far behind is not waited for.
 pub async fn newest_searchable_height(api: &Arc<Api>) -> Result<Height, ApiError> {
     api.require_search()?;
     let tip = api.query.height();
@@ -62,6 +62,7 @@ pub async fn newest_searchable_height(api: &Arc<Api>) -> Result<Height, ApiError
         .read_height()
         .is_some_and(|indexed| tip.0.saturating_sub(indexed.0) > INDEX_LAG_BLOCKS_MAX);
     if !is_far_behind {
+        // A timeout is no error: the search then answers at the lower height.
         api.search.reaches(tip, INDEX_LAG_TIMEOUT).await;
     }
     Ok(api.search.height()?)

@@ -106,6 +106,8 @@ impl Client {
                 }
             }
         };
+        // The claim stays if the collection fails. The next one is then due after `interval`, and drops the same
+        // versions too.
         let claimed = self.update(vec![key], claim_turn).await?;
         if claimed.is_err() {
             return Ok(None);

@@ -3,7 +3,8 @@
 //!
 //! The keys are the leaves of a binary tree in which each node derives its children: the puncturable
 //! pseudorandom function of Goldreich, Goldwasser and Micali. At first only the root is kept. To destroy a leaf, its
-//! ancestors are replaced by their other children. So using a further key changes nothing that is stored.
+//! ancestors are replaced by their other children. A key is derived when it is needed, so the stored tree does
+//! not grow with the number of keys in use.
 //!
 //! Each destroyed leaf leaves nodes behind. A crowded subtree can be *moved out* into a tree of its own.
 

@@ -37,7 +37,7 @@ impl Client {
     /// The current value of a key.
     ///
     /// # Errors
-    /// [`CallError::Unreachable`].
+    /// [`CallError::Refused`] for a key that is empty or too long; [`CallError::Unreachable`].
     pub async fn get(&self, key: Vec<u8>) -> Result<Option<Vec<u8>>, CallError> {
         let call = self.begin_call(CallKind::Get, 0, Some(single_key_range(&key))).await?;
         let reading = async {
@@ -50,7 +50,7 @@ impl Client {
     /// The values of many keys, from one snapshot. Keys without a value are missing in the result.
     ///
     /// # Errors
-    /// [`CallError::Unreachable`].
+    /// [`CallError::Refused`] for a key that is empty or too long; [`CallError::Unreachable`].
     pub async fn get_many(
         &self,
         keys: Vec<Vec<u8>>,

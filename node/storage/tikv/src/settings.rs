@@ -40,7 +40,8 @@ pub struct Settings {
     pub keyspace: Option<String>,
     /// Time limit of a call, including retries.
     pub call_timeout: Duration,
-    /// Time limit of an attempt. Later attempts may take as long as the call has taken before.
+    /// Time limit of an attempt. Once a call has run for longer than this, its next attempt may take as long as the
+    /// call has run, so that a slow cluster can still answer.
     pub attempt_timeout: Duration,
 }
 

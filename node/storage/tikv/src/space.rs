@@ -67,6 +67,7 @@ impl Space {
     pub async fn claim(client: Client, name: &str, chain: [u8; 32]) -> Result<Self, ClaimError> {
         let space = Self::without_claim(client, name)?;
         let own_claim = [&[FORMAT], &chain[..]].concat();
+        // An earlier claim of this chain has the same bytes, so it gives `Written` too.
         match space.client.insert(space.key(CLAIM_KEY), own_claim).await? {
             Inserted::Written => Ok(space),
             Inserted::Taken(other_claim) => {
@@ -161,6 +162,7 @@ impl Space {
         let all = self.range();
         let claim = self.key(CLAIM_KEY);
         let mut count = 0;
+        // Each range is deleted in ascending order, and the claim is the last key of the second.
         let after_claim = successor(&claim)..all.end;
         let up_to_claim = all.start..successor(&claim);
         for mut remaining in [after_claim, up_to_claim] {

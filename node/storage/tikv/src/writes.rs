@@ -232,6 +232,7 @@ pub(crate) async fn update_once<T, E>(
         Ok(decision) => decision,
         Err(error) => return Ok(Err(error)),
     };
+    // Without writes, no commit is needed: the values are from one snapshot, which began during this call.
     if writes.is_empty() {
         return Ok(Ok(result));
     }

@@ -45,6 +45,8 @@ impl Origins {
         let Self::Only(listed_origins) = self else { return Ok(()) };
         let headers = request.headers();
         let Some(origin) = headers.get(header::ORIGIN) else { return Ok(()) };
+        // A `GET` or `HEAD` changes nothing, and the browser hides its response from a page that is not listed. The
+        // remaining methods need a preflight.
         if request.method() != Method::POST && !headers.contains_key(header::UPGRADE) {
             return Ok(());
         }
@@ -76,7 +78,8 @@ impl Origins {
     }
 }
 
-/// Allows all methods of the API, and all headers that the page asks for.
+/// Allows all methods of the API, and all headers that the page asks for. The preflight of an unlisted origin still
+/// fails, because [`Origins::add_headers`] does not allow that origin.
 pub(crate) fn answer_preflight(request: &Request) -> Response {
     let mut response = StatusCode::OK.into_response();
     let headers = response.headers_mut();

@@ -56,10 +56,12 @@ impl<T> Prominent<T> {
             let oldest_search = Search { filter: &other_classes, newest_first: false, most: 1 };
             let Some(mut matches) = search(oldest_search)? else { break false };
             let Some(oldest) = matches.pop() else { break true };
+            // The limit is checked after the search, so that exactly this many classes count as complete.
             if classes.len() == CLASSES_MAX {
                 break false;
             }
             let class = class_of(&oldest);
+            // The name of a class has only letters, digits, `-` and `_`, so it needs no escaping.
             let filter = format!(r#"{path} = "{class}""#);
             let newest =
                 search(Search { filter: &filter, newest_first: true, most: NEWEST_PER_CLASS + 1 })?;
