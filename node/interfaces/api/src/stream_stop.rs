@@ -32,6 +32,7 @@ impl StreamStop {
             if !is_ready && self.api.quorum_height.stale_because().await.is_some() {
                 return;
             }
+            // The sender of the status is dropped when the node stops, and `reason` has another branch for that.
             if status.changed().await.is_err() {
                 break;
             }

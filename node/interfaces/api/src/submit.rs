@@ -2,7 +2,7 @@
 //! API v1 and v2 both use it, for one transaction and for many.
 //!
 //! A *group* is a set of transactions that are committed together or not at all. Its members may come from different
-//! parties, each in a request of its own.
+//! parties, each in a request of its own. A *member of the federation* is something else: an organisation.
 
 use std::{sync::Arc, time::Duration};
 
@@ -80,7 +80,7 @@ pub(super) async fn submit(
     }
 }
 
-/// Fails at an observer that only serves reads, at a member that is no validator, and when the disk is almost full.
+/// Fails at an observer that only serves reads, at a node that [`is_excluded`], and when the disk is almost full.
 pub(super) fn check_accepts_transactions(api: &Api) -> Result<(), ApiError> {
     if let NodeStatus { observer: Some(_), reads_only_because: Some(reason), .. } =
         &*api.status.borrow()
@@ -102,8 +102,8 @@ pub(super) fn validator_count(api: &Api) -> usize {
     api.query.history().epoch().set.validators().len()
 }
 
-/// Whether this node belongs to a member that is no validator, as after it was voted out. The other validators take no
-/// transactions from it. An observer is never a validator, and does not count as excluded.
+/// Whether this node belongs to a member of the federation that is no validator, as after it was voted out. The other
+/// validators take no transactions from it. An observer is never a validator, and does not count as excluded.
 fn is_excluded(status: &NodeStatus) -> bool {
     let NodeStatus { voting_power, validator, .. } = status;
     // `validator` is this node's configured name. An empty map says nothing about who is a validator.
@@ -121,7 +121,7 @@ fn can_wait_for_group(transaction: &Admitted) -> bool {
     terms.group.is_some() && terms.until.is_some_and(|deadline_ms| clock::unix_ms() < deadline_ms)
 }
 
-/// Lets the mempool hold a member until it has the other members of its group.
+/// Lets the mempool hold a member of a group until it has the other members.
 async fn hold_for_group(
     api: &Api,
     submission: &SubmissionTrace,

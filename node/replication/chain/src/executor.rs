@@ -54,9 +54,10 @@ use self::{
 };
 use crate::recent_blocks::RecentBlocks;
 
-/// The number of positions by which a proposal may be ahead of this validator's log. The log may be late here, but no
-/// block could follow one whose `order_to` no log ever reaches. From protocol 3 on, positions only count ordered
-/// batches, and the limit applies from the tip's position.
+/// The number of positions by which a proposal may be ahead of this validator's log, which may lag behind the
+/// proposer's. Without a limit, a faulty proposer could choose an `order_to` that the log never reaches, and no block
+/// could follow. From protocol 3 on, positions only count ordered batches, and the limit applies from the tip's
+/// position.
 const POSITIONS_AHEAD_MAX: u64 = 10_000_000;
 
 const NO_OVERRUN: &str = "the meter has no limit";

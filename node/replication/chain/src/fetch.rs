@@ -68,6 +68,7 @@ pub trait BlockSource: Send + Sync {
     }
 
     /// The header at a height. A validator keeps the header of a change of the federation even when it prunes the block.
+    /// The height of the result is not checked: a validator that is behind sends its last header instead.
     async fn header(
         &self,
         peer: Peer,

@@ -14,10 +14,11 @@
 //!
 //! *Safety.* A validator sends each signature to every peer, and signs at a height only after the one before was
 //! decided. So if an *honest* peer among those that answered has a signature that the old journal lacks, rule 1 forbids
-//! that signature's height. A signature escapes only if the validator was cut off from all these honest peers when it
-//! signed (with four validators and a liar, that is one peer), and then lost its journal. Rule 1 does not protect such
-//! a validator. It counts as one of the faulty validators that the voting rules tolerate, and a node that sees both
-//! signatures keeps them as evidence.
+//! that signature's height. A lost signature escapes only if all these honest peers lack it (with four validators and a
+//! liar, that is one peer). A peer lacks it if the validator was cut off from that peer when it signed. A peer may also
+//! have forgotten it at a restart or a new epoch: see [`NewestSignatures`]. Rule 1 does not protect such a validator.
+//! It counts as one of the faulty validators that the voting rules tolerate, and a node that sees both signatures keeps
+//! them as evidence.
 //!
 //! *Liars.* A peer proves its answer with the signature itself. A liar can withhold what it has seen, and
 //! cannot keep a validator from signing.

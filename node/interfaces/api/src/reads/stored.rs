@@ -62,7 +62,7 @@ struct AssetField {
     data: Raw,
 }
 
-/// An input: the output that it spends, and the public keys that signed.
+/// An input: the output that it spends, the owners of that output, and their signatures.
 #[derive(Debug, Deserialize)]
 pub struct Input {
     fulfillment: String,
@@ -165,6 +165,7 @@ impl StoredTransaction {
 
     /// The id of the asset that it creates, issues or transfers.
     pub fn asset(&self) -> TransactionId {
+        // An issue, an arrival and a refund name their asset in a term. A transaction that names none creates one.
         self.asset.id.or(self.terms.paid_asset()).unwrap_or(self.id)
     }
 

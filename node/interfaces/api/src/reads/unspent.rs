@@ -125,6 +125,7 @@ fn read_owners(
     let stored = StoredTransaction::read(query, output.place, None)?;
     match stored.outputs.get(output.at.index as usize) {
         Some(stored_output) => Ok(stored_output.owners()),
+        // The state's row was made from an output of this transaction, so this arm is never reached.
         None => Ok(Owners::all_of(keys)),
     }
 }

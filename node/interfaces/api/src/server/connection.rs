@@ -66,6 +66,7 @@ impl ConnectionHandler {
         // Buffers are allocated only after the first byte. `peek` is used because readiness of a
         // socket can be reported without data.
         let mut first_byte = [0];
+        // A `peek` that fails or finds the end of the input counts as readable. The next read ends that connection.
         let is_readable = tokio::select! {
             peeked = timeout(limits.idle_timeout, stream.peek(&mut first_byte)) => peeked.is_ok(),
             () = self.slot.eviction() => false,

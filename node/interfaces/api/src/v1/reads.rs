@@ -104,7 +104,8 @@ async fn find_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
 
 /// `GET /api/v1/validators`.
 pub(super) async fn validators(State(api): ApiState) -> Json<Value> {
-    // The current validators are those that vote on the next block.
+    // The current validators are those that vote on the next block. Unlike API v2, this route does not wait for the
+    // history of the federation, so it still lists the former validators until a new epoch has begun.
     let validators = api.query.validators_at(api.query.height().next());
     let validators = validators.validators().iter().map(|validator| {
         json!({

@@ -79,6 +79,8 @@ async fn submit_body(
     } else {
         None
     };
+    // Unlike API v2, this route also submits a transaction whose input a pending one spends. A block commits at most
+    // one of the two.
     let outcome = submit(api, vec![admitted], wait, submission).await?.pop();
     let height = match outcome {
         // The client does not wait for the decision.

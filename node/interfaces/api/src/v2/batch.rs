@@ -125,6 +125,7 @@ async fn submit_body(
     request: Request,
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
+    // `min_height` is accepted here as on every route, but a submission does not wait for that block.
     let parameters = QueryParameters::parse(request.uri(), &["wait", "certify", "checkpoint"])?;
     let wait = parse_wait(&parameters, api)?;
     let certify_checkpoint = parse_certify_checkpoint(&parameters)?;

@@ -92,7 +92,8 @@ async fn list_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     }
     let remaining_count = (highest + 1).saturating_sub(lowest);
     // A page with the newest block first ends above the pruned blocks, so that it does not fail as a whole. The page
-    // after it still tries to read one block, which gives the client the error for pruned blocks.
+    // after it still tries to read one block, which gives the client the error for pruned blocks. With the oldest block
+    // first, this limit changes nothing: the page either begins above the pruned blocks, or fails at its first row.
     let unpruned_count = highest.saturating_sub(api.query.pruned_to().0).max(1);
     let row_count = remaining_count.min(limit).min(unpruned_count);
     let height_of_row =

@@ -154,8 +154,8 @@ fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError> {
         Err(refusal) if ErrorCode::named(refusal.code()).is_final() => {
             Ok(Certifiable { admitted, expected_refusal: refusal })
         }
-        // The rules refuse a key's name or the chain id. Waiting for a deadline would not help, so the client gets the
-        // refusal instead of the advice below.
+        // The rules refuse the name of a key in the JSON, or the chain id. Waiting for a deadline would not help, so
+        // the client gets the refusal instead of the advice below.
         Err(refusal @ (Refusal::KeyName { .. } | Refusal::Rule { rule: Rule::Chain, .. })) => {
             Err(ApiError::Refused(refusal))
         }

@@ -89,6 +89,7 @@ pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
 
 async fn list_links(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
+    // The list also names the validators of this ledger. The response for one link does not, and needs no such wait.
     let as_of = wait_for_federation(api).await?;
     let links = api.read_links(move |linker| linker.links(as_of)).await?.found;
     Ok(with_height(as_of, Json(links)))

@@ -190,8 +190,9 @@ fn make_verdict(query: &Query, receipt: &[u8]) -> Result<Verdict, ApiError> {
             return Ok(Verdict::Invalid(Fault { valid: false, field, reason: wanted }));
         }
     };
-    // Keys of earlier validators can sign a receipt for another block than this validator has. If the header cannot be
-    // read here, for example because it is pruned or not stored yet, the verifier's result stands.
+    // A quorum of earlier validators can still sign another block with their old keys, and the verifier accepts its
+    // receipt. So the block is compared with the stored one. If that header cannot be read here, for example because it
+    // is pruned or not stored yet, the verifier's result stands.
     if let Ok(Some(header)) = query.header(Height(proven.height)) {
         let stored_id = header.id();
         if stored_id != BlockId(proven.block_id) {

@@ -86,7 +86,8 @@ pub(super) async fn try_list_from_state(
     if let Some(cursor_height) = cursor_height {
         certified::select_height(cursor_height)?;
     }
-    // Only a node with the block can tell that an id is that of a transfer, so `source=state` skips this check.
+    // Only a node with the block can tell that an id is that of a transfer. With `source=state` all nodes must answer
+    // alike, so this check is skipped.
     if !is_only_state {
         asset_ids::check_filters(api, "asset_id", Vec::from_iter(selection.asset)).await?;
     }

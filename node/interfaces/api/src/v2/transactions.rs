@@ -81,6 +81,7 @@ async fn report_committed(
     as_of: Height,
 ) -> Result<Report, ApiError> {
     let height = place.height;
+    // The read below would fail too. This error also tells the client that the transaction is committed.
     if height <= api.query.pruned_to() {
         return Err(ApiError::Pruned(format!(
             "transaction {id} is committed in block {height}, which this node has pruned"

@@ -135,6 +135,8 @@ impl<H: Host> Chain<H> {
             precommitted
                 .push(PrecommittedBlock { id: block, body: self.executor.body_of(&block)? });
         }
+        // A chain without a journal cannot sign. The server also keeps the abstention in a file of its own, for a later
+        // chain that has a journal.
         if let Some(journal) = &mut self.signing.journal {
             journal.abstain(height)?;
         }

@@ -130,6 +130,7 @@ impl<H: Host> Chain<H> {
         if block.certificate.verify_by(&self.set).is_err() {
             return Ok(());
         }
+        // The header was compared with the trust file when the machine decided it.
         match self.store_synced(from, block)? {
             Some(run) => self.finish_run(&run, DecidedBy::Votes),
             None => Ok(()),
@@ -160,7 +161,8 @@ impl<H: Host> Chain<H> {
             // ordinary block of its height, so such a block is no fork, and the machine must not see it.
             return !self.history.recoveries().contains(&height);
         }
-        // Signatures alone do not make a recovery valid, and an invalid certified block would end the process.
+        // Signatures alone do not make a recovery valid, and an invalid certified block would end the process. If
+        // the check fails only because the store cannot be read, the block is dropped too, and requested again.
         if is_recovery(&block.header)
             && let Err(why) = self.executor.check_recovery(block)
         {
@@ -181,6 +183,8 @@ impl<H: Host> Chain<H> {
         from: Peer,
         block: &Block,
     ) -> Result<Option<Vec<StoredBlock>>, Fatal> {
+        // For `complete_commit` these blocks are left from an earlier response, and need not follow `block`. The
+        // executor ends the run at the first one that does not.
         let received = self.block_sync.received.iter().map(|(_, block)| block);
         let following = received.take_while(|next| {
             self.machine.is_decided(&next.header, &next.certificate)

@@ -40,6 +40,7 @@ impl<H: Host> Chain<H> {
             self.proposals.record_arrival(header.id(), self.timers.now());
             self.keep_body(header)?;
         }
+        // During a delay the round may have ended. The machine then ignores this input.
         self.queue_input(Input::BlockBuilt { height, round, header });
         Ok(())
     }
@@ -105,6 +106,7 @@ impl<H: Host> Chain<H> {
         if (is_fetched || !log_has_bodies)
             && let Some(journal) = &mut self.signing.journal
         {
+            // The record is not durable yet. `sync_before_sending` syncs it before the next message of the machine.
             let batches = self.path.batches_of(header);
             journal.append_packed_body(id, &body, &find_prepacked(&batches, &body));
         }

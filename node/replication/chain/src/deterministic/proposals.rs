@@ -44,8 +44,9 @@ struct ProposalState {
 }
 
 impl Proposals {
-    /// Records the first arrival of a proposal. If a height has very many rounds, only the first
-    /// proposals are recorded.
+    /// Records the first arrival of a proposal. If a height has very many rounds, only the first proposals are
+    /// recorded. Only metrics, traces and the pace read an arrival, and they can do without it. The other methods have
+    /// no such limit, because votes depend on their records.
     pub(super) fn record_arrival(&mut self, block: BlockId, now: Duration) {
         if self.blocks.len() < ARRIVALS_MAX {
             let arrival = || Arrival { time: now, watch: Stopwatch::start() };

@@ -126,7 +126,7 @@ impl SigningState {
     }
 
     /// The records for a new machine. A machine that does not sign needs none, so they wait until signing
-    /// begins.
+    /// begins. By then their height may be over, and the machine drops them.
     pub(super) fn take_replay(&mut self) -> Vec<Record> {
         if self.is_active { std::mem::take(&mut self.replay) } else { Vec::new() }
     }
@@ -177,8 +177,8 @@ impl<H: Host> Chain<H> {
         // Without a journal and a held key there is nothing to release, as after a duplicate was reported.
         let Some(journal) = &mut self.signing.journal else { return Ok(()) };
         let Some(held) = &mut self.signing.held_key else { return Ok(()) };
-        // `learn` returns true for a signature that the journal lacks. The journal then refuses to sign at that
-        // signature's height and below.
+        // If the journal lacks a signature, it refuses from now on to sign at that height and below. `learn` then
+        // returns true, unless a crash explains the gap. Such a signature is at a stored height, and needs no wait.
         let mut missing = None;
         for signature in seen {
             if journal.learn(signature)? {

@@ -28,7 +28,8 @@ impl<H: Host> Chain<H> {
         self.drain_inputs()
     }
 
-    /// Handles an event, and then everything that is due.
+    /// Handles an event, and then everything that is due. Do not call it again once [`Chain::is_over`] is true: the
+    /// machine has stopped then, and its tip is out of date.
     ///
     /// # Errors
     /// When continuing could violate a guarantee. The chain must not be used again.

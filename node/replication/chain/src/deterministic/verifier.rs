@@ -90,6 +90,7 @@ impl MessageVerifier {
         let mut valid = Vec::new();
         // While this thread verifies votes, they are neither waiting nor verified. Another thread does not count them,
         // and may let a new vote wait although it completes a quorum with them. The second pass finds such a vote.
+        // A vote that even this pass misses is only delayed, at most until the deadline of the wait.
         for _ in 0..2 {
             let votes = self.waiting.lock().take_due();
             if votes.is_empty() {

@@ -125,6 +125,8 @@ impl Executor {
             let difference = fault.to_string();
             return Err(CommitError::Diverged { height: header.height, difference });
         }
+        // Unlike a proposal, a certified block has no limit on its steps: its erased transactions would give another
+        // count than its voters had.
         let executed = if is_recovery(header) {
             match self.execute_recovery(&synced.body) {
                 Ok(executed) => executed,
@@ -143,7 +145,8 @@ impl Executor {
 }
 
 /// The error for a block whose execution differs from its header. The certificate does not prove the marks of
-/// erasures, so the sender of a block with marks may have caused the difference.
+/// erasures, so the sender of a block with marks may have caused the difference. If the state of this
+/// node is at fault instead, every copy with marks fails alike, and the node does not get past that block.
 fn blame_difference(synced: &Block, difference: String) -> CommitError {
     let height = synced.header.height;
     if synced.marks().next().is_some() {

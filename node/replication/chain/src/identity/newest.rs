@@ -14,12 +14,13 @@ use cairn_ledger::{
 use cairn_store::Store;
 use parking_lot::Mutex;
 
-/// How many of the last blocks are searched for a validator's signature. A validator that signed none of them has
-/// to catch up before it can sign, and its older signatures are at decided heights.
+/// How many of the last blocks are searched for a validator's signature. It bounds the reads for one answer. A
+/// signature in an older certificate is not found. Its height is decided here, so this node casts no vote there that a
+/// second signature could join.
 const BLOCKS_SEARCHED: u64 = 8;
 
-/// The newest vote or proposal of each validator that has arrived here. They are kept in memory. After a restart,
-/// the journal and the certificates of the last blocks take their place.
+/// The newest vote or proposal of each validator that has arrived here. They are kept in memory, by one chain. After a
+/// restart and in a new epoch, only the journal and the certificates of the last blocks take their place.
 #[derive(Clone, Debug, Default)]
 pub struct NewestSignatures(Arc<Mutex<BTreeMap<Peer, Message>>>);
 
@@ -84,6 +85,8 @@ fn find_in_last_blocks(
         let Some(block) = store.block(Height(height)).ok()? else { continue };
         // Without an index, the validator's present key was not in the set at that height.
         let Some(validator) = index_at(Height(height)) else { continue };
+        // The certificate of a recovery has signatures of member keys. The asking validator finds such an answer
+        // invalid, and counts it as an empty one.
         let certificate = &block.certificate;
         let signed = certificate.signatures.iter().find(|(signer, _)| *signer == validator);
         if let Some((_, signature)) = signed {
