@@ -141,7 +141,7 @@ impl Condition {
         subconditions.iter().try_for_each(Self::check_thresholds)
     }
 
-    /// Checks that no key occurs twice.
+    /// Checks that no key occurs twice, so that no signature counts twice. [`Self::check`] does not include this.
     #[doc(hidden)]
     pub fn check_keys_once(&self) -> Result<(), ConditionError> {
         let mut keys = self.keys();

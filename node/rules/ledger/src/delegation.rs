@@ -29,7 +29,7 @@ impl Delegation {
         Self { signature: member.sign(&unsigned.sign_bytes(chain)), ..unsigned }
     }
 
-    /// Whether its member key has signed it for this chain.
+    /// Whether its member key has signed it for this chain. The caller compares `expires` with its clock.
     pub fn holds(&self, chain: ChainId) -> bool {
         let message = &self.sign_bytes(chain);
         signature::holds(&Claim { key: self.member_key, message, signature: self.signature })

@@ -13,7 +13,8 @@
 //!   the changes that are possible.
 //! * A member replaces its own consensus key: `registration`.
 //! * A member admits and revokes keys that follow the chain without a vote: `observers`.
-//! * A consensus key that was replaced never counts again.
+//! * A consensus key that was replaced cannot be registered or elected again. The record remembers the last
+//!   `RETIRED_MAX` such keys.
 //! * In protocol 1 only an [`Upgrade`] changes the record. The block with the upgrade is the first
 //!   whose header names records.
 
@@ -54,7 +55,8 @@ const TAG: &[u8] = b"cairn/federation/1";
 /// Domain tag of the second part of the record.
 const REST_TAG: &[u8] = b"cairn/elections/1";
 
-/// Maximum number of replaced consensus keys that are remembered; the oldest are forgotten.
+/// Maximum number of replaced consensus keys that are remembered, which bounds the size of the record. The oldest are
+/// forgotten, and their members could then register them again.
 const RETIRED_MAX: usize = 1024;
 
 /// What the federation knows of a validator beside its keys and power.
@@ -65,7 +67,7 @@ struct ValidatorDetails {
     address: String,
     /// The height at which it last registered a consensus key; 0 before the first time.
     registered: Height,
-    /// How often it has registered a consensus key.
+    /// How often it has registered a consensus key. A recovery resets this count, and with it the wait.
     registrations: u32,
 }
 
@@ -160,7 +162,7 @@ impl Federation {
             && self.members().eq(other.members())
     }
 
-    /// Whether a consensus key was replaced, so that it never counts again.
+    /// Whether a consensus key is among the replaced ones that the record remembers, and so cannot be used again.
     pub fn is_retired(&self, key: &PublicKey) -> bool {
         self.retired.contains(key)
     }
@@ -180,6 +182,7 @@ impl Federation {
     pub fn guests(&self) -> Vec<Member> {
         let proposed = self.elections.iter().map(|election| &election.change);
         let mut guests: Vec<Member> = Vec::new();
+        // A change with the power 0 is a removal, and adds nobody. `left` has the power from before its removal.
         for member in self.left.iter().chain(proposed).filter(|member| member.validator.power > 0) {
             let key = member.validator.member_key;
             let votes = self.set.validators().iter().any(|validator| validator.member_key == key);

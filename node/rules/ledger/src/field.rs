@@ -232,7 +232,8 @@ impl<'f> Field<'f> {
     }
 }
 
-/// `names` if a protocol has them, and otherwise no names. It makes the lists for [`Field::only_of`].
+/// `names` if they are allowed, as in a protocol that has them, and otherwise no names. It makes the lists for
+/// [`Field::only_of`].
 pub(crate) fn names_if<'n>(is_allowed: bool, names: &'n [&'n str]) -> &'n [&'n str] {
     if is_allowed { names } else { &[] }
 }

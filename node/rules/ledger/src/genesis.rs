@@ -52,7 +52,9 @@ pub struct Validator {
 /// The genesis record. It contains no addresses, because those may change while the chain exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Genesis {
+    /// The version of the record, which the chain's id covers.
     format: u16,
+    /// The protocol with which the chain begins: the one that the salt names, or else `format`.
     protocol: u16,
     name: String,
     salt: [u8; 16],
@@ -85,8 +87,9 @@ pub enum GenesisError {
 #[serde(deny_unknown_fields)]
 struct GenesisFile {
     format: u16,
-    /// Overrides the protocol in the salt, and must equal `format`. It is for a chain that earlier programs have begun
-    /// with protocol 3, because they overlook the salt: see [`Genesis::without_later_protocol`].
+    /// Overrides the protocol in the salt, and must equal `format`. Earlier programs overlook the salt, and begin such
+    /// a chain with protocol 3. If they have done so, this field makes later programs read the chain in the same way:
+    /// see [`Genesis::without_later_protocol`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     protocol: Option<u16>,
     name: String,

@@ -57,7 +57,8 @@ impl IdempotencyKey {
         {
             return merged;
         }
-        // The caller's text stays as it is, after the new member.
+        // The caller's text stays as it is, after the new member. Merging fails only for invalid JSON, which is passed
+        // on like this, for the parser of transactions to refuse.
         let member = format!(r#""{RESERVED}":{members}"#);
         match metadata.trim_start().strip_prefix('{') {
             Some(rest) => format!("{{{member},{rest}"),

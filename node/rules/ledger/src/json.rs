@@ -22,7 +22,8 @@ pub const JSON_DEPTH_MAX: usize = 64;
 pub enum Strictness {
     /// The rules of this ledger, which reject ambiguous input.
     Strict,
-    /// The rules of BigchainDB 2.2.2, for importing its ledgers.
+    /// The rules of BigchainDB 2.2.2, for importing its ledgers. Readers of stored transactions use them too, because
+    /// they accept all that the strict rules do.
     Lenient,
 }
 

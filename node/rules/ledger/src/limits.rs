@@ -1,4 +1,5 @@
-//! The size limits of everything that comes from outside, each with the reason for its value.
+//! The size limits of everything that comes from outside. The assertions at the end state how they depend on each
+//! other.
 
 /// Maximum size of a transaction, in bytes as received. It bounds the cost of parsing.
 pub const TRANSACTION_BYTES_MAX: usize = 64 * 1024;
@@ -29,7 +30,8 @@ pub const GROUP_MEMBERS_MAX: usize = 16;
 pub const DECLARATION_BYTES_MAX: usize = 32 * INPUTS_MAX;
 
 /// Maximum size of the canonical `asset.data` of a class from protocol 4 on, in bytes. Its delivery to a shard, with a
-/// certificate of up to 64 validators, still fits a transaction.
+/// certificate of up to 64 validators, still fits a transaction. With more validators only a smaller class can be
+/// delivered: see `docs/reference/registers.md`.
 pub const CLASS_BYTES_MAX: usize = 32 * 1024;
 
 /// The steps that the check of any value against a schema may take before protocol 5. Those protocols count steps in
@@ -39,7 +41,7 @@ pub const SCHEMA_STEPS_BASE: usize = 10_000;
 /// The steps that such a check may take for each byte of the value, beyond [`SCHEMA_STEPS_BASE`].
 pub const SCHEMA_STEPS_PER_BYTE: usize = 50;
 
-/// Maximum steps of one check against a schema. A value of the maximum size has 45 for each byte.
+/// Maximum steps of one check against a schema, from protocol 5 on. A value of the maximum size has 45 for each byte.
 pub const SCHEMA_STEPS_MAX: usize = 3_000_000;
 
 /// Maximum steps of a batch, and so of a transaction or a group. Beside one check it has room for reading its class.

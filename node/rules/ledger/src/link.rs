@@ -135,7 +135,9 @@ impl Link {
         self.state == LinkState::Open
     }
 
-    /// Whether a block of the other ledger counts, if its voters have signed it and the link is open.
+    /// Whether a header of the other ledger is one of those that this version lets count. The caller also checks that
+    /// the link is open, and that the voters have signed the header. A recovery never counts: it can only freeze the
+    /// link.
     #[doc(hidden)]
     pub fn accepts(&self, header: &Header) -> bool {
         let expected = Lineage { voters: self.validators, recoveries: self.recoveries };

@@ -79,6 +79,7 @@ impl Motion {
             field.only(&["close_class"])?;
             return Ok(Self::CloseClass { name: class::read_name(name)? });
         }
+        // `close_class` is absent here. It is listed so that the refusal of an unknown member names it too.
         field.only(&["close_class", "freeze_link", "number"])?;
         let chain = field.required("freeze_link")?.hash()?;
         // The greatest number is refused, so that every motion has a next one.
@@ -104,6 +105,7 @@ impl Motion {
     /// Builds and signs the vote of a member.
     #[doc(hidden)]
     pub fn vote(&self, chain: ChainId, member: &dyn Sign) -> Result<Vec<u8>, BuildError> {
+        // The parser demands `about` in a vote: it makes the transaction a statement, which has no shares.
         let about = Some(Subject::Key(member.public()));
         let data = serde_json::json!({ "title": format!("Vote to {self}") }).to_string();
         self.sign(&data, &Terms { chain: Some(chain), about, ..Terms::default() }, member)

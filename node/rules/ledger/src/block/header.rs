@@ -201,7 +201,7 @@ impl Header {
         let link = self.federation.as_ref()?;
         Some(if self.changes_federation() { self.height } else { link.changed })
     }
-    /// Whether the block changes the federation. A recovery always does, even if it replaces no key.
+    /// Whether the block changes the federation. A recovery always does, because it must replace a consensus key.
     pub fn changes_federation(&self) -> bool {
         is_recovery(self) || self.federation.as_ref().is_some_and(|link| link.current != link.next)
     }

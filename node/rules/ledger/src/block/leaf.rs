@@ -55,8 +55,9 @@ pub fn leaf(index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
     Hash(hash.chain_update(back.finish()).finalize().into())
 }
 
-/// The Merkle leaf in protocol 2, and of a committed transaction in later ones. It commits to the [`Parts`]
-/// by a hash each, so that a receipt is valid without the data.
+/// The Merkle leaf in protocol 2, and of a committed transaction in later ones. It commits to the [`Parts`] by a hash
+/// each, so that a receipt is valid without the data. It needs no protocol: a kept hash comes only with terms, and no
+/// transaction with terms is committed before protocol 3.
 pub fn leaf_of_parts(index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
     PartHashes::of(bytes, outcome).leaf(index, outcome)
 }

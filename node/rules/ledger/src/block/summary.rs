@@ -72,8 +72,8 @@ pub fn check_outcomes(
     candidates: &[Candidate],
     outcomes: &[Outcome],
 ) -> Result<(), HeaderFault> {
-    // Erased transactions do not count toward the limit. Finding them takes time, so it is done only if all
-    // transactions together exceed the limit.
+    // Erased transactions do not count toward the limit: they met it while they were whole, and their marks may have
+    // made them larger. Finding them takes time, so it is done only if all transactions together exceed the limit.
     let bytes = body_bytes(candidates);
     let sizes = whole_sizes(candidates.iter().map(Candidate::bytes), outcomes);
     if bytes > BLOCK_BYTES_MAX && sizes.sum::<usize>() > BLOCK_BYTES_MAX {

@@ -12,7 +12,8 @@ use crate::{
 /// The decimal places of a conserved value.
 const PLACES: u8 = 18;
 
-/// Conserved values are below 10^19, so the sum of a group fits 128 bits.
+/// The end of the range of a conserved value, in units of 10^-18. A value is below 10^19, so the sum over the at most
+/// 16 members of a group fits 128 bits.
 const QUANTITY_END: u128 = 10_u128.pow(19 + PLACES as u32);
 
 const DAY_MS: i64 = 86_400_000;

@@ -119,7 +119,9 @@ impl Request<'_> {
                 owned += u128::from(row.amount);
             }
         }
-        // Only its home knows how many shares an asset has.
+        // Only the home of an asset knows how many shares it has, so the owners of a voucher cannot show that they have
+        // all. At home the created shares are all shares, because a reissuable class cannot allow this ground. No
+        // output counts twice, because `Target::read` refuses a repeated one.
         !registry.is_voucher(view, target.asset)
             && owned == u128::from(registry.created_shares(view, target.asset))
     }

@@ -1,6 +1,7 @@
 //! Observers: keys that all validators serve with blocks, and that have no vote.
 //!
-//! * One member admits an observer, by an [`ObserverChange`] that its member key signs.
+//! * One member admits an observer, by an [`ObserverChange`] that its member key signs. The result is an *enrolment*,
+//!   which the constants of the rate call an admission.
 //! * Each change names the member's previous one. So a signature that somebody has held back is void
 //!   after the next change, and a member has at most one change in a block.
 //! * Names, places and the rate of enrolments are each member's own. Several members may admit one key.

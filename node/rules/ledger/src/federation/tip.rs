@@ -72,8 +72,8 @@ impl FederationTip {
         self.changed
     }
 
-    /// The federation after the block at `changed`, if only proposals and votes came since this one.
-    /// `elections` is of [`Federation::encode_elections`]. The caller checks the result against a header.
+    /// The federation after the block at `changed`, if only proposals, votes and changes of observers came since this
+    /// one. `elections` is of [`Federation::encode_elections`]. The caller checks the result against a header.
     ///
     /// # Errors
     /// When the bytes are malformed.

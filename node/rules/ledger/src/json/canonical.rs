@@ -1,5 +1,5 @@
-//! Writes canonical JSON, byte for byte as python-rapidjson 0.9.1 does with `sort_keys=True,
-//! ensure_ascii=False`.
+//! Writes canonical JSON as python-rapidjson 0.9.1 does with `sort_keys=True, ensure_ascii=False`. The bytes are the
+//! same but for one case of rounding, which `write_float` describes.
 
 use std::borrow::Cow;
 
@@ -126,7 +126,8 @@ fn write_number(text: &str, out: &mut Vec<u8>) {
 /// value, with an exponent from 1e16 up and below 1e-4.
 fn write_float(value: f64, out: &mut Vec<u8>) {
     // Rust produces the same shortest digits in another layout, except for a value exactly between two of the shortest
-    // texts: Rust then takes the larger magnitude, and Python the even digit.
+    // texts: Rust then takes the larger magnitude, and Python the even digit. Rust's choice is the ledger's rule:
+    // `docs/reference/api-v2.md` tells clients so.
     let scientific = format!("{value:e}");
     let (mantissa, exponent) =
         scientific.split_once('e').expect("the `e` format always has an exponent");

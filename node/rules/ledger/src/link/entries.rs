@@ -150,7 +150,8 @@ impl Delivery {
 }
 
 impl Move {
-    /// The keys that a carrier reads for it on the one of its chains that is not `other`.
+    /// The keys of the registry that concern this move on one of its two chains: the one that is not `other`. A
+    /// *carrier*, which takes notices from one ledger to the other, reads them.
     pub fn keys(&self, other: ChainId) -> impl Iterator<Item = OutputReference> + use<> {
         let id = self.id();
         let chain = if other == self.to { self.from } else { self.to };

@@ -62,7 +62,8 @@ impl Notice {
         }
     }
 
-    /// The only chain that can state it; `None` for a class or a policy.
+    /// The only chain that can state it. `None` for a class or a policy, whose text names no chain: the rules take
+    /// those only over a link that has `classes`.
     pub fn author(&self) -> Option<ChainId> {
         match self {
             Self::Locked(record) => Some(record.from),
@@ -152,8 +153,9 @@ impl Notice {
     }
 }
 
-/// The `kept_hash` of a transaction with notices. The input of every other `kept_hash` begins with a zero byte,
-/// so no data can pass for a notice.
+/// The kept hash in the leaf of a transaction with notices. For every other committed transaction the input of that
+/// hash begins with a zero byte, so no data can pass for a notice. A refused transaction cannot either, because its
+/// leaf has its outcome.
 pub(crate) fn kept_with_notices(kept: Hash, root: Hash) -> Hash {
     let mut hash = blake3::Hasher::new();
     Hash(hash.update(b"cairn/notices/1").update(&kept.0).update(&root.0).finalize().into())

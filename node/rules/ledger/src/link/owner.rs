@@ -75,6 +75,8 @@ pub(super) fn encode_to(writer: &mut Writer, owner: &Condition) {
     }
 }
 
+/// Reads the layout of [`encode_to`]. Unlike [`read`], it accepts a key that occurs twice. No shares reach such an
+/// owner, because a payout repeats its move in JSON, and `read` refuses that.
 pub(super) fn decode_from(reader: &mut Reader<'_>, depth: usize) -> Result<Condition, DecodeError> {
     let threshold = match reader.u8()? {
         0 => return Ok(Condition::Ed25519(PublicKey(reader.array()?))),

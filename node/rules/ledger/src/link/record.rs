@@ -196,7 +196,8 @@ impl MoveTerm {
             let expected = "the asset of the chain `to` of which `asset.id` is the voucher";
             return Err(field.required("home_asset")?.must_be(expected));
         }
-        // The tally of a voucher would make room below the cap that its refund takes again.
+        // A tally would count the voucher as gone before it has arrived, and so free room below the cap. Other arrivals
+        // could take that room, and a refund, which no cap stops, would then exceed the cap.
         if term.home_asset.is_some() && term.tally.is_some() {
             return Err(field.required("tally")?.must_be("left out for a voucher"));
         }

@@ -1,8 +1,8 @@
 //! The shares of an asset that have passed a link.
 //!
 //! Entries never change, so a total is a series: a transaction names the next number and the new total, and the
-//! rules check both. Whoever takes a number voids the pending transactions that name it. So each total is the sum
-//! of two series, of which one is reserved for validators.
+//! rules check both. Whoever takes a number voids the pending transactions that name it, so a stranger could hold up
+//! moves. Each total is therefore the sum of two series, of which one is reserved for validators.
 
 use serde::{Deserialize, Serialize};
 

@@ -34,7 +34,8 @@ pub struct Document {
     pub chain_id: ChainId,
     /// The last block that the chain keeps.
     pub height: Height,
-    /// The validators after the recovery.
+    /// The validators after the recovery, as the file states them. The methods count voting power by this list, so a
+    /// validator compares it with its own chain before it approves.
     pub validators: Vec<Validator>,
     /// The block without its certificate, in hexadecimal digits.
     block: String,
@@ -113,7 +114,7 @@ impl Document {
         self.round.as_ref().map(|round| &round.terms)
     }
 
-    /// The block, with the signatures so far.
+    /// The block, with the signatures so far. It does not verify them: [`Document::is_certified`] does.
     ///
     /// # Errors
     /// When the document is damaged, or says something else than its block.
@@ -247,7 +248,8 @@ impl Document {
     pub fn proven_round(&self) -> Option<u32> {
         let mut rounds = self.round.iter().chain(&self.carries);
         let proven = rounds.find(|round| self.has_quorum(round)).map(|round| round.terms.round);
-        // A round that is carried forward is an earlier one.
+        // The round is the document's own, which is approved, or a carried one. A carried round must be an earlier one.
+        // `on_terms` makes sure of that, but a file may come from anybody.
         proven.filter(|round| *round < self.round_number() || self.is_approved())
     }
 

@@ -29,6 +29,8 @@ impl Alternatives {
     pub(super) fn with_index(&self, nodes: &[Node]) -> Self {
         let mut indexed = self.clone();
         for id in &self.all {
+            // A node may have both `enum` and `const`. Indexing one is enough: a value must meet both, and each
+            // alternative that the index finds is still checked in full.
             let Some(choice) = nodes[*id].choices.first() else {
                 indexed.others.push(*id);
                 continue;

@@ -1,7 +1,8 @@
 //! Checks a value against the nodes of a schema.
 //!
 //! Blocks record the first keyword that a value breaks, so the order of the keywords and the texts are part of the
-//! protocol. So are both counts of steps, which [`Budget`] keeps. No schema of protocol 3 can exhaust the former count.
+//! protocol. So are the two counts of steps that [`Budget`] keeps: the *former* count decides the verdict before
+//! protocol 5, and the other one from then on. No schema of protocol 3 can exhaust the former count.
 
 mod decimals;
 
@@ -44,6 +45,8 @@ pub(super) fn check_value(
     let size = size(value);
     // The caller has parsed the value for this check.
     meter.add(size);
+    // In every protocol the check also stops once it has exceeded the meter. The refusal is then no outcome, because
+    // the caller discards all results of an exceeded meter: see the module `work`.
     let budget = if rules.bounds_work() {
         Budget {
             steps: Steps { remaining: meter.steps_to_exceed().min(SCHEMA_STEPS_MAX) },

@@ -29,7 +29,8 @@ pub(super) fn write(value: &Value<'_>, longest: usize) -> Written {
     }
 }
 
-/// Each method returns `None` if the text would be longer than `longest`.
+/// Each method returns `None` once the text is certainly longer than `longest`. The test leaves out the quotes and
+/// escapes of a string, so a longer text may pass. That is harmless: it equals no constant either.
 struct BoundedWriter {
     text: Vec<u8>,
     longest: usize,

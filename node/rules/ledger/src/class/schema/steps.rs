@@ -1,5 +1,5 @@
 //! The steps of a check, and the prices of its parts. Each price follows the measured time of its worst input:
-//! `rules/tests/work.rs` measures that. The prices are part of protocol 5.
+//! this crate's `src/rules/tests/work.rs` measures that. The prices are part of protocol 5.
 
 use crate::json::is_float;
 

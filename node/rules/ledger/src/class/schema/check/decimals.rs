@@ -26,7 +26,8 @@ impl SchemaCheck<'_> {
         Ok(is_declared.then_some(number))
     }
 
-    /// Checks that a decimal string meets the keywords for numbers of one of these alternatives of `node`.
+    /// Checks that a decimal string meets the keywords for numbers of one of these alternatives of `node`. If it meets
+    /// none, the refusal is that of the last one.
     pub(super) fn check_bounds_of_alternatives(
         &mut self,
         node: &Node,
