@@ -430,7 +430,8 @@ impl Refusal {
     }
 
     /// The form that a block of this protocol records. The text is part of the leaf and can never be erased, so from
-    /// protocol 3 on it quotes neither values nor names from the transaction.
+    /// protocol 3 on the refusals that would quote arbitrary text of the transaction are reworded. Other texts can
+    /// still have ids, keys, numbers, and the names of classes and links.
     #[doc(hidden)]
     pub fn record_in(&self, rules: Protocol) -> RecordedRefusal {
         if !rules.has_erasure() {
@@ -463,7 +464,8 @@ impl Refusal {
 pub struct RecordedRefusal {
     /// The number: [`Refusal::number`].
     pub number: u16,
-    /// The text in API v1: `Class: text`.
+    /// The text in API v1: `Class: text`. Only within the refusal of a `RegisterRule` does it lack the class, which is
+    /// added when a block records it.
     pub text: String,
 }
 

@@ -272,6 +272,7 @@ impl Registry<'_> {
     /// The `asset.data` of the declaration with a [`class_key`], a [`policy_key`] or a [`Link::key`].
     pub fn text(&mut self, view: &View, key: OutputReference) -> Option<Vec<u8>> {
         let length = number_in(self.get(view, OutputReference { index: LENGTH, ..key })?);
+        // No valid declaration has a longer text. The bound limits the reads if the stored length is damaged.
         let length = length.min(CLASS_BYTES_MAX as u64) as usize;
         let keys = (TEXT..)
             .take(length.div_ceil(VALUE_BYTES))
@@ -283,6 +284,7 @@ impl Registry<'_> {
         let mut text = Vec::with_capacity(length.next_multiple_of(VALUE_BYTES));
         for key in keys {
             text.extend(self.get(view, key)?.0);
+            // The text has the piece now, and a large class would otherwise keep a thousand rows in memory.
             self.loaded.remove(&key);
         }
         text.truncate(length);

@@ -164,6 +164,7 @@ impl StateHash {
             let hash = Sha256::new().chain_update(STATE_TAG).chain_update(self.outputs.to_bytes());
             return Hash(hash.finalize().into());
         };
+        // `Past::sums` is not used, because it lacks the changes since the last `end_block`.
         root_with_past(hash_of_sums(&self.outputs, rows), blocks.size(), blocks.root())
     }
     /// The [`hash_of_sums`] before the block with the header `last`, which is the last block of this state. `path`

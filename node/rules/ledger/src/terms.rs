@@ -76,7 +76,7 @@ pub struct GroupMember {
     pub size: usize,
 }
 
-/// The current version of a class, as a CREATE names it.
+/// A version of a class, as a term names it. The term `class` of a CREATE must name the current one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClassReference {
     /// The name, which all versions of the class share.
@@ -129,7 +129,7 @@ pub struct Escrow {
     pub until: u64,
 }
 
-/// What an attestation is about.
+/// What a statement, such as an attestation or a freeze, is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Subject {

@@ -2,7 +2,8 @@
 //! confirmed with its members.
 //!
 //! Signatures alone cannot tell the chain from a forgery by member keys, or by consensus keys of long
-//! ago. A genesis file is a trust file that names neither.
+//! ago. The recoveries guard against the first, and the checkpoint against the second. A genesis file
+//! counts as a trust file without recoveries and without a checkpoint.
 
 use std::sync::Arc;
 

@@ -89,7 +89,8 @@ impl Upgrade {
         Some(transaction.asset.data)
     }
 
-    /// Checks that all of these validators support the protocol, and that a quorum approves.
+    /// Checks that all of these validators support the protocol, and that a quorum approves. Surplus consents are
+    /// ignored. Whether the protocol is the next one is checked when the federation applies the upgrade.
     ///
     /// # Errors
     /// When a consent is missing or invalid, or too few members approve.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::ids::BlockId;
 
 /// A validator approves a round at most so far ahead of its own, so that no document uses up all
-/// rounds.
+/// rounds. The limit does not apply to a round that a quorum has approved already.
 pub const ROUND_STEP_MAX: u32 = 1000;
 
 /// The state of one validator. It must be durable before an approval or a signature leaves.
@@ -91,13 +91,14 @@ impl Promise {
     /// this round.
     ///
     /// # Errors
-    /// When the validator has left the round. Nothing changes then.
+    /// When the validator has left the round, or has signed another block in it. Nothing changes then.
     pub fn sign(&mut self, round: u32, block: BlockId) -> Result<(), PromiseError> {
         if let Some(latest_round) = self.round()
             && latest_round > round
         {
             return Err(PromiseError::Superseded(latest_round));
         }
+        // A lock of an earlier round is no obstacle: a quorum in a later round frees the validator, as in an approval.
         if self.locked.is_some_and(|(since, locked)| since == round && locked != block) {
             return Err(PromiseError::Locked(round));
         }

@@ -1,7 +1,8 @@
 //! The stable codes of refusals, by the numbers that blocks record.
 
 /// The number and code of every refusal that a block may record. Numbers are never reused and codes
-/// never renamed. No [`Refusal`](super::Refusal) has number 16; blocks may contain it.
+/// never renamed. No check gives the number 16 any more, but blocks of validators without support for elections
+/// may contain it.
 pub(super) const CODES: &[(u16, &str)] = &[
     (1, "TX_TOO_LARGE"),
     (2, "JSON_EMPTY"),

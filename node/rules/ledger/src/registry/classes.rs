@@ -89,6 +89,7 @@ impl Registry<'_> {
 
     fn parse_version(&mut self, view: &View, key: OutputReference) -> Option<ParsedClass> {
         let text = self.text(view, key)?;
+        // The text was valid when it was committed, and later protocols only extend the syntax of classes.
         let (class, rules) = Class::parse_by(&text, Protocol::NEWEST).ok()?;
         let schemas = class.data_schema.iter().chain(&class.metadata_schema);
         let steps = BYTE_STEPS * text.len() + schemas.map(Schema::reading_steps).sum::<usize>();

@@ -1,8 +1,11 @@
 //! The rules for transactions that are exempt from erasure.
 //!
-//! Declarations, elections, registrations of keys and upgrades are never erased, because the rules read their data. So
-//! from protocol 4 on they have no room for other text, which might be personal data. For the same reason only a member
-//! of the federation may write a CREATE that looks like a registration or an upgrade.
+//! Declarations, elections, registrations of keys and upgrades are not erased, because the rules read their data. So
+//! from protocol 4 on they may have only the fields that the rules need, which leaves less room for personal data. For
+//! the same reason only a member of the federation may write a CREATE that looks like a registration or an upgrade.
+//!
+//! A declaration of notices can be erased all the same, and so can a registration or an upgrade whose block has not
+//! changed the federation (`erasure/coverage.rs`). The checks here make no exception for them.
 //!
 //! Refusals are recorded, so they quote nothing of the transaction.
 
@@ -93,6 +96,7 @@ impl Checker<'_, '_> {
         let is_own_registration = |registration: Registration| {
             registration.is_bound_in_data && registration.validator == member.name
         };
+        // `Upgrade::check` ignores surplus consents, which could hold any text. So their number is compared too.
         let has_all_consents = |upgrade: Upgrade| {
             upgrade.consents.len() == set.validators().len() && upgrade.check(set).is_ok()
         };
@@ -114,6 +118,8 @@ impl Checker<'_, '_> {
     ///
     /// A member's vote that comes after the election has ended passes too. The state no longer lists that election, so
     /// such a vote is recognized by its inputs: members spend them straight from the transaction that made them.
+    /// That also lets a member spend any asset without a class straight from its CREATE. Such a VOTE counts for no
+    /// election, and it can be erased like a TRANSFER.
     pub(super) fn check_ballots(&mut self, view: &View, vote: &Parsed) -> Result<(), Refusal> {
         let election = vote.asset();
         let electorate = self.electorate;

@@ -87,7 +87,8 @@ impl Checker<'_, '_> {
             return Err(link_not_open(&link, DATA));
         }
         // A version that closes the link may have an outdated number. Otherwise the other ledger could void the votes
-        // to close, by causing a new version.
+        // to close, by causing a new version. It overwrites no earlier version, because `Link::key` gives a closed link
+        // the number 0.
         if next.state != LinkState::Closed || next.number > link.number {
             check_link_number(next, link.number + 1)?;
         }

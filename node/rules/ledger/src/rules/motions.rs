@@ -59,7 +59,8 @@ impl Checker<'_, '_> {
                     ..Authority::default()
                 };
                 self.check_replacing(view, transaction, name, &elected)?;
-                // Otherwise old votes could bring these keys back after the authority has replaced them.
+                // Otherwise old votes could bring these keys back after the authority has replaced them. The other
+                // motions need no such check: a class is closed once, and each freeze of a link has its own number.
                 if let Some(earlier) = self.registry.get(view, motion.result_key()) {
                     let why =
                         format_args!("was carried out in transaction {earlier}: choose other keys");

@@ -104,8 +104,8 @@ impl Checker<'_, '_> {
             None => Rc::clone(&accepted.class),
         };
         let may_keep_version = accepted.rules.editors.is_none() || is_act_of_authority(transaction);
-        // Released clients name the version of the CREATE, also after an acceptance. So each version from that one to
-        // the accepted one stands for the accepted one.
+        // Older clients name the version of the CREATE, also after an acceptance. So each version from that one to the
+        // accepted one stands for the accepted one.
         let original = self.registry.class_of(view, transaction.asset());
         let first = original.map_or(*version, |class| class.version);
         if named == current.version || (may_keep_version && (first..=*version).contains(&named)) {

@@ -191,7 +191,8 @@ impl Checker<'_, '_> {
     }
 
     /// Checks a split: the members of a group that have the same parents as `part` have together at most the parents'
-    /// quantity of a conserved field.
+    /// quantity of a conserved field. No parent can be split twice: an asset with such a field has one share, and
+    /// `check_parents` has found a member that retires it.
     pub(super) fn check_conserved(
         &mut self,
         view: &View,

@@ -10,7 +10,8 @@ use crate::{
 };
 
 impl Checker<'_, '_> {
-    /// The member key that alone has signed a CREATE.
+    /// The member key that alone has signed a CREATE. A single key in `owners_before` is the signer, because the parser
+    /// has compared that list with the keys of the fulfillment, which has at least one signature.
     pub(super) fn signing_member(&self, transaction: &Parsed) -> Option<PublicKey> {
         let [key] = transaction.inputs()[0].owners_before[..] else { return None };
         self.electorate.contains(&key).then_some(key)

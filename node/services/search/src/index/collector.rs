@@ -53,7 +53,7 @@ pub(super) struct FirstCollector {
 pub(crate) struct FirstDocuments {
     /// The first documents, in order.
     pub(crate) documents: Vec<Position>,
-    /// The number of all matching documents after the page token.
+    /// The number of all matching documents from that of the page token on.
     pub(crate) matched: u64,
 }
 
@@ -297,6 +297,7 @@ impl SegmentFirstCollector {
     }
 
     fn rank_document(&self, number: Option<f64>, ordinal: Option<u64>, place: u64) -> Rank {
+        // No document here has both a number and a string: it would be irregular, and `find_first` leaves those out.
         let settings = &self.settings;
         let place = settings.direct_place(place);
         if let Some(number) = number {

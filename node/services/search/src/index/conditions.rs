@@ -350,6 +350,7 @@ impl QueryBuilder<'_> {
             |scalar: &Scalar| self.fields.term_query(equals_term(&hash_path(path), scalar));
         match comparison {
             Comparison::Equals(scalar) => {
+                // A term is a hash, and counts as certain all the same: `TermHash` says how rare a collision is.
                 Ok(ComparisonQueries { certain: equal_to(scalar), doubtful: None })
             }
             Comparison::Range(inequality, limit) => {

@@ -59,7 +59,8 @@ pub(super) fn check(
     }
 
     // The rules treat the `owners_before` of these CREATEs as their authors, so all of them must sign. Otherwise a
-    // threshold could name a key as an issuer that has not signed. A CREATE has exactly one input.
+    // threshold could name a key as an issuer that has not signed. A CREATE has exactly one input. Comparing the
+    // numbers is enough, because `body::check_issuers` has found each signer in `owners_before`.
     let input = &transaction.inputs[0];
     let is_grouped_create = terms.group.is_some() && transaction.operation == Operation::Create;
     let needs_all_issuers = is_grouped_create || terms.class.is_some() || !terms.has_shares();
