@@ -4,7 +4,9 @@ use std::collections::VecDeque;
 
 use cairn_ledger::ids::BlockId;
 
-/// The maximum number of blocks. At most two proposals per round are accepted, and few rounds fail.
+/// The maximum number of blocks. At most two proposals per round are accepted, and few rounds fail. A displaced block
+/// is executed again if it is needed, even if a validator is locked on it. From protocol 3 on, the executor keeps the
+/// transactions of each valid block until the height is decided. In earlier protocols the log or a peer has them.
 const BLOCKS_MAX: usize = 8;
 
 /// A value for each of the newest blocks, the oldest first.

@@ -1,14 +1,14 @@
 //! The requests between peers on [`Channel::Blocks`], and their answers. The submodules encode the answers and read
 //! them from a store; the module `runtime` registers the service at the mesh.
 //!
-//! The table shows what one lying peer gains by each request or answer. A guest has no voting power, so none of its
-//! claims count.
+//! The table shows what one lying peer gains by each request or answer. A guest has no voting power, so its claims
+//! add nothing to a quorum or a median.
 //!
 //! | request | gain |
 //! |---|---|
 //! | `BlocksFrom`, `Body` | as a request: it reads the ledger. As an answer: one timeout, because certificate and header prove the content |
 //! | `QuorumHeight` | what it gains by silence: the others answer as a quorum without it |
-//! | `Report` | its clock is one input of a median. It counts as voting although it is silent, until a block is overdue. A guest chooses the consensus key that its own election must name |
+//! | `Report` | its clock is one input of a median. By declining, it makes the asker use its own clock instead of that median. It counts as voting although it is silent, until a block is overdue. A guest chooses the consensus key that its own election must name |
 //! | `OwnSignature` | it withholds what it has seen. It cannot forge an answer, which needs the asker's signature |
 //! | `Consent` | it delays an upgrade, which needs every validator |
 //! | `CertifiedHeader` | it hides a fork that it knows of. A false fork stops a validator only if enough of the current validators have signed its certificate |

@@ -154,7 +154,8 @@ impl Mempool {
         }
         let (waiter, outcome) = oneshot::channel();
         let claims = self.state.lock().hold(&claim, hashes, waiter, Instant::now())?;
-        // If nothing was held, `claims` is empty, and the search finds no group.
+        // Nothing was held if the member is pending with its group, or the mempool has stopped. Then `claims` is empty,
+        // and the search finds no group.
         if let Some(group) = search::find_group(&claim, &claims)? {
             check_group_size(&group, validators)?;
             self.submit_all(client, group, None)?;

@@ -3,7 +3,8 @@
 //!
 //! [`Mempool::submit_each`] adds transactions, and the chain calls [`Mempool::apply_block`] for each stored block. A
 //! transaction leaves by a decision, an erasure or its expiry. If a batch reaches no block, its transactions are queued
-//! again, a limited number of times. The members of a group that have arrived together travel in one batch.
+//! again, a limited number of times; then they leave too, as [`SubmitOutcome::Unknown`]. The members of a group that
+//! have arrived together travel in one batch.
 //!
 //! | module | does |
 //! |---|---|

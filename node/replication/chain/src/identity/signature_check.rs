@@ -79,7 +79,8 @@ impl SignatureCheck {
         self.answered.contains(&peer)
     }
 
-    /// Whether the peers that have answered are a quorum together with this validator.
+    /// Whether the peers that have answered are a quorum together with this validator. Waiting for more peers would
+    /// stop a chain that can still decide. [`crate::identity`] says which signatures can escape a quorum.
     pub fn is_complete(&self) -> bool {
         let validators = (0..).zip(self.set.validators());
         let counted =

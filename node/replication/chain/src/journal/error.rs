@@ -73,7 +73,8 @@ pub enum JournalError {
 const NEW_KEY: &str = "this node follows the chain without signing until a new consensus key is registered for it: move consensus.key out of the data directory, and restart";
 
 impl JournalError {
-    /// Whether the node may follow the chain without signing.
+    /// Whether the node may follow the chain without signing. That holds if the key's earlier signatures are unknown,
+    /// which a new consensus key mends. With any other error the node does not run.
     pub fn may_follow(&self) -> bool {
         match self {
             Self::Missing { .. } | Self::Corrupt { .. } | Self::ForeignKey { .. } => true,

@@ -27,7 +27,8 @@ pub(super) fn next(current: u64, secret: u64) -> u64 {
     if is_secret(current) { current + 1 } else { secret }
 }
 
-/// A secret number that is at least `known`, which a client may have chosen.
+/// A secret number that is at least `known`, which a client may have chosen. The random part of `secret` is added, so
+/// that this client does not know the result either.
 pub(super) fn secret_from(known: u64, secret: u64) -> u64 {
     known.max(SECRET_MIN) + (secret - SECRET_MIN)
 }

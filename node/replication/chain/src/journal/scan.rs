@@ -29,7 +29,8 @@ pub(super) struct Scanned {
     pub(super) stale_end: u64,
     /// The highest generation of the slot and of all whole records, including those behind the gap.
     pub(super) highest_generation: u64,
-    /// Whether the records before the gap have a secret generation. Otherwise a client may have forged those behind it.
+    /// Whether the records before the gap have a secret generation. Otherwise a client may have forged the records
+    /// behind the gap, as bytes of a transaction in an old body.
     pub(super) has_secret: bool,
     /// Whether a record that was synced cannot be read.
     pub(super) is_damaged: bool,
@@ -57,7 +58,8 @@ pub(super) fn scan(
         && first.stamp.generation > slot.generation
     {
         // The slot that began these records is lost: it was torn with the rest of an unsynced write, or damaged later.
-        // The stamp of the first record gives the generation and the height of that slot.
+        // The stamp of the first record gives the generation and the height of that slot. It needs no `can_follow`,
+        // unlike the stamps behind the gap: the bytes of a client's transaction never lie at offset 0.
         slot.generation = first.stamp.generation;
         slot.height = first.stamp.height;
         slot.attested_bytes = 0;

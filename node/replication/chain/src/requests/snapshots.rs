@@ -225,7 +225,8 @@ fn find_first_change(store: &dyn Store, after: Height, last: Height) -> Result<H
         let middle = Height(unchanged.0.midpoint(first.0));
         // Each header names the last change up to and including its own block.
         let changed = store.header(middle)?.and_then(|header| header.last_change());
-        // A header of protocol 1 names no change, so its block counts as unchanged.
+        // A header of protocol 1 names no change, so its block counts as unchanged. So does a block that the store
+        // lacks. The result may then be too late a change, which is safe: the asker verifies it (`History::skip_to`).
         match changed {
             Some(changed) if changed > after => first = changed,
             _ => unchanged = middle,

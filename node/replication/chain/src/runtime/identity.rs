@@ -65,12 +65,13 @@ pub(super) async fn ask_peers(
     inbox.send(Event::SignaturesChecked(check.into_signatures()));
 }
 
-/// The signature that a peer shows, which is empty if it has seen none. `None` if the peer has not searched its
-/// messages, and so does not count towards the quorum.
+/// The signature that a peer shows, which is empty if it shows none. `None` if the peer must be asked again, and so
+/// does not count towards the quorum yet.
 fn shown_signature(answer: Result<Bytes, AskError>) -> Option<Bytes> {
     match answer {
         Ok(signature) => Some(signature),
-        // A program of the first release does not know the request, and would never answer it.
+        // A program of the first release does not know the request, and would never answer it. It counts although it
+        // may have seen a signature, because this validator could otherwise never sign among such peers.
         Err(AskError::Declined { reason, .. }) if reason.is(Request::UNKNOWN) => Some(Bytes::new()),
         Err(AskError::Declined { .. }) if planted!(DeclineShowsNoSignature) => Some(Bytes::new()),
         // An honest peer also declines when it is overloaded, although it may have seen a signature.

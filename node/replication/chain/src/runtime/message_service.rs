@@ -1,8 +1,8 @@
 //! Receives proposals, votes and statuses, and the notes of the direct path. Verifies them, and queues them for the
 //! chain.
 //!
-//! The table shows what one lying peer gains by each kind of message. A guest has no voting power, so none of its
-//! claims count.
+//! The table shows what one lying peer gains by each kind of message. A guest gains nothing: the verifier drops
+//! its messages, and the direct path ignores its notes.
 //!
 //! | message | gain |
 //! |---|---|

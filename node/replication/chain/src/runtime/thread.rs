@@ -31,7 +31,8 @@ pub(super) struct ChainThread {
 }
 
 impl ChainThread {
-    /// Runs the chain on a new thread. At its end, the thread sets `is_closed` and drops `running`.
+    /// Runs the chain on a new thread. At its end, the thread sets `is_closed` and drops `running`. A panic only drops
+    /// `running`; the tasks then end when `RunningChain::stop` aborts them.
     pub(super) fn spawn(
         self,
         deliveries: Receiver<Delivery>,

@@ -212,7 +212,8 @@ impl Pool {
         origin.height < self.first_tip
     }
 
-    /// Remembers a batch that is not taken, so that it is not asked for again.
+    /// Remembers a batch that is not taken, so that it is not asked for again. A copy that comes unasked is judged
+    /// anew: [`Pool::offer`] does not look at the refused batches.
     pub(crate) fn refuse(&mut self, batch: &SignedBatch, now: Duration) {
         self.ended.add(batch.id(), Arrival { origin: batch.origin().validator, time: now });
     }

@@ -79,6 +79,7 @@ impl RecentBlocks {
         }
         sorted.sort_unstable();
         self.newest_first.push_front(RecentBlock { height, sorted, prefixes });
+        // A batch that is in an older block has expired, so the pool refuses it anyway.
         self.newest_first.truncate(LIFETIME.into());
     }
 

@@ -34,7 +34,8 @@ enum Examination {
     /// The verdict is final: the block is not examined again.
     Invalid,
     /// Refused because of its time, or refused before a restart for an unknown reason. It is
-    /// examined again when more than two thirds of the voting power have prevoted it.
+    /// examined again when more than two thirds of the voting power have prevoted it. Until then the voting rules take
+    /// it for invalid. They let a later verdict make an invalid block valid, but never the reverse.
     Untimely,
 }
 
@@ -202,6 +203,7 @@ impl Machine {
         if planted!(NoLock) {
             self.prevote_despite_lock(round, block);
         }
+        // One verdict serves all rounds: the voting rules apply it to each proposal of this block.
         let valid = examination == Examination::Valid;
         self.feed(RulesInput::Examined { round, header, proposer, valid }, effects);
     }

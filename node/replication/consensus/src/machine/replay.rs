@@ -17,7 +17,8 @@ impl Machine {
         self.phase = Phase::Idle;
         self.schedule_status(effects);
         let height = self.tip.height.next();
-        // Records of an earlier height remain if the process ended before the journal was emptied.
+        // The chain reads the records at its start, but passes them only when it may sign. It may have stored blocks
+        // from peers in between, and the records are then of a decided height.
         journal.retain(|record| record.height() == height);
         if journal.is_empty() {
             return;
@@ -76,6 +77,8 @@ impl Machine {
     /// Continues where the journal ends. This validator builds no second block for a round in which it has proposed.
     /// Proposals that were not examined before the crash are examined now.
     fn resume(&mut self, effects: &mut Vec<Effect>) {
+        // The replay may have given this validator its turn again. No block was requested for it, because `has_work` is
+        // false until the first `Input::Ordered`.
         if let Some(ProposalTurn { round, .. }) = self.own_turn
             && let Some(messages) = self.current.rounds().get(&round)
             && !messages.proposals.is_empty()

@@ -81,7 +81,8 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     if header.chain != set.chain() {
         return Err("the header is of another chain");
     }
-    // From protocol 3 on the proposer depends on the parent's header (see `Turns`), so the voting rules check it.
+    // From protocol 3 on the proposer depends on the parent's header (see `Turns`), which is not known here. A liar
+    // gains nothing by a header of another protocol: `Machine::is_in_turn` checks the proposer in every protocol.
     if is_before_protocol_3(header)
         && *validator != round_robin_proposer(header.height.0, *round, set.validators().len())
     {

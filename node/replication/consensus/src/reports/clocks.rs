@@ -1,5 +1,6 @@
 //! The time of the federation: the median of this validator's clock and those of its peers. The
-//! others correct one wrong clock, and a minority cannot move the median.
+//! others correct one wrong clock. The median is weighted by voting power, and only the peers that have answered lately
+//! count. Wrong clocks with less than half of that power cannot move it outside the range of the correct ones.
 //!
 //! Wrong clocks cannot stop the chain, however many there are. The time at which a validator judges
 //! proposals ([`Clocks::voting_time`]) is never before the time that it writes into its own proposals
@@ -146,6 +147,7 @@ impl Clocks {
 
     /// The median of all known clocks. `None` while another validator does not report the time: it is taken to run
     /// version 0.1.0, which judges proposals by its own clock alone. This validator then follows the same rule.
+    /// A liar can cause that too, and gains only that a wrong clock here is no longer corrected.
     fn median_time(&self, own_ms: u64, now: Duration) -> Option<u64> {
         if self.recent_clocks(now).any(|(_, clock)| clock.reading.is_none()) {
             return None;

@@ -151,7 +151,8 @@ impl HeldMembers {
         }
     }
 
-    /// Evicts the oldest copies of the clients that hold most. Fails if the sender would hold more than any of them.
+    /// Evicts the oldest copies of the clients that hold most. Fails if the sender, with this claim, would hold more
+    /// than the client that holds most. So a client never evicts its own copies, or those of a smaller holder.
     fn make_room(&mut self, claim: &Claim) -> Result<(), GroupError> {
         loop {
             let oldest = if self.copies.len() >= HELD_MAX {
