@@ -62,7 +62,7 @@ const COMPACTION_SLACK: usize = 1024;
 pub(crate) enum Priority {
     /// In the turn of this client.
     Normal(ClientId),
-    /// Before all normal ones.
+    /// Before all normal ones, but only the first time: an entry that is queued again takes the turn of its client.
     First,
 }
 
@@ -78,6 +78,7 @@ impl Priority {
 pub(crate) struct MempoolState {
     limits: MempoolLimits,
     pending: PendingEntries,
+    /// The members of groups that wait for the other members to arrive. A held copy is not pending, and has no entry.
     held: HeldMembers,
     queue: FairQueue<EntryId>,
     /// Entries in the log that no block has decided yet, by position.

@@ -63,8 +63,8 @@ const PERMIT_BYTES: usize = 512 * 1024;
 // The largest request alone must fit.
 const _: () = assert!(PAYLOAD_BYTES_MAX / PERMIT_BYTES < PERMITS);
 
-/// The acknowledgement of a batch up to this size waits for another frame. Such batches do not fill their
-/// sender's window meanwhile.
+/// The acknowledgement of a batch up to this size waits briefly for another frame. A larger batch is acknowledged at
+/// once, because its sender keeps only a limited number of unacknowledged bytes in flight.
 const SMALL_BATCH_BYTES: usize = 32 * 1024;
 
 /// Longest reason of a declined request, in bytes.

@@ -222,7 +222,8 @@ impl Connections {
         }
     }
 
-    /// Dials a peer that has offered a connection. A connection to an earlier process of that peer is broken.
+    /// Dials a peer that has offered a connection. A connection to another process of that peer is closed first,
+    /// because the dialling task waits for its end. [`Self::arbitrate`] has found that the other one does not answer.
     pub(super) fn redial(&self, offer: Hello) {
         if let Some(stale) = self.connection_to_other_process(offer) {
             stale.close();

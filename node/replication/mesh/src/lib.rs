@@ -324,7 +324,8 @@ impl Mesh {
         assert!(was_free, "observers are served once");
     }
 
-    /// Sets the consensus keys: before `start`, once. Without them no process is preferred to another.
+    /// Sets the consensus keys: before `start`, once. Without them this process proves no key, and counts no key that
+    /// a peer proves as the registered one.
     pub fn set_consensus_keys(&self, keys: ConsensusKeys) {
         let was_free = self.connections.consensus_keys.set(keys).is_ok();
         assert!(was_free, "the keys are set once");

@@ -175,7 +175,7 @@ impl Forwarder {
         }
     }
 
-    /// Retries until the batch was appended, or may have been.
+    /// Retries until the batch was appended, or may have been. Returns `Unavailable` if the deadline comes first.
     async fn append_until<F>(
         &self,
         batch: &Bytes,

@@ -128,7 +128,8 @@ impl Supervisor {
             }
             drop(accused);
             if self.count_complaint(from, leader) {
-                // Some members may have received fewer complaints than this one.
+                // Some members may have received fewer complaints than this one, so it adds its own. It need not test
+                // the leader first: more than a third of the power has complained, which includes an honest member.
                 self.broadcast_complaint(leader);
             }
         }

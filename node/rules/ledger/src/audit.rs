@@ -219,6 +219,8 @@ impl Audit {
             Ok(view)
         };
         let time_ms = prepared.block.header.time_ms;
+        // Unlike a voter, the audit does not limit the steps of a block, because erased transactions would give another
+        // count than the voters had (see `crate::work`).
         let decisions =
             decide(read, &self.electorate, time_ms, &prepared.candidates, Meter::unlimited())?
                 .expect("the meter has no limit");
@@ -262,6 +264,7 @@ impl Audit {
         self.add_to_totals(&candidates, changes.committed.len());
         self.state = changes.state;
         self.state.end_block(header.id());
+        // The next header commits to this state, so the protocol of the next block decides what the root covers.
         changes.state = state_for_protocol(&self.state, federation.rules());
         self.tip = Tip::after(header, changes.state.root());
         self.electorate = federation.electorate();

@@ -26,7 +26,7 @@ use crate::{
 pub(super) struct PendingEntries {
     entries: HashMap<TransactionId, Entry>,
     /// If two transactions have the same fingerprint (probability 2^-64), only the later one is
-    /// found here. The other is verified again.
+    /// found here. The other is verified again: `Mempool::find_admitted` compares the bytes, so none is confused.
     by_fingerprint: HashMap<u64, TransactionId>,
     /// The checked entries that spend each output. Its size is bounded by the bytes of the pending transactions.
     spenders: FirstComeIndex,

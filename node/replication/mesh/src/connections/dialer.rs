@@ -120,6 +120,7 @@ impl Dialer {
             {
                 // Errors are not logged here, because the peer that dials logs why there is no connection.
                 let offered = with_timeout(self.offer(&address)).await;
+                // An accepted offer serves only while there is no connection, so there is no process to arbitrate with.
                 if let Ok(Some(Established { remote, stream })) = offered
                     && connections.get(peer).is_none()
                 {

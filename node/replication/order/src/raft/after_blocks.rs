@@ -88,7 +88,7 @@ pub(super) async fn install_pointer(
         && *last < applied
     {
         // The leader's log starts later, but with an entry of an earlier term. openraft would
-        // ignore the pointer.
+        // ignore the pointer as older than the applied entry, so the pointer gets the term and leader of that entry.
         last.leader_id = applied.leader_id;
     }
     let last = snapshot.meta.last_log_id;

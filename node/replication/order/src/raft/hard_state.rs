@@ -4,8 +4,9 @@
 //! The committed position is in a file of its own, which is never synced, so that a torn write of
 //! it cannot damage the vote.
 //!
-//! Damage to one of them is no error at the start. A leader sends the committed position again, and
-//! [`super::directory`] restores a newer vote from the [high-water mark](super::high_water).
+//! Damage to the committed position, or to one slot of the vote, is no error at the start. A leader sends the position
+//! again, and [`super::directory`] restores a newer vote from the [high-water mark](super::high_water). If both slots
+//! are damaged, the log counts as corrupt.
 
 use std::{
     fs::{self, File, OpenOptions},

@@ -284,7 +284,7 @@ impl RaftLog {
     fn add_spare(&self) -> io::Result<()> {
         let inner = &self.0;
         let number = inner.files.lock().next_spare_number();
-        // The last free space of a disk is reserved for records.
+        // A spare is not needed yet, so it must leave the disk's reserve free. A rotation may use that reserve.
         check_room(&inner.directory, RESERVE_BYTES + inner.sizes.segment as u64)?;
         let path = self.unless_closed(|| inner.create_spare(number))?;
         inner.files.lock().spares.push(path);

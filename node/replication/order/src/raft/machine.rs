@@ -1,6 +1,7 @@
 //! The state machine that openraft requires. It holds only the position up to which the log is
 //! applied, because the chain derives its blocks from the log itself. A snapshot is a pointer to a
-//! position that is in blocks; a validator behind it fetches certified blocks.
+//! position that is in blocks; a validator behind it fetches certified blocks. From protocol 3 on the log is
+//! *independent* of blocks: a snapshot then points to a position that was read, and a validator behind it skips there.
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -154,7 +155,7 @@ impl StateMachine {
         self.0.state.lock().pointer_id()
     }
 
-    /// The last position that is in a block of this node.
+    /// The last position that is in a block of this node, or that was read from an independent log.
     pub(crate) fn in_blocks(&self) -> u64 {
         self.0.state.lock().in_blocks
     }

@@ -66,6 +66,7 @@ impl Member {
         };
         let OpenedDirectory { log, machine, has_record, lost_entry, loss } =
             run_blocking(open_directory).await?;
+        // The machine must know where the blocks end before this member can lead: see `is_behind_blocks`.
         machine.release(in_blocks.unwrap_or_default().0);
         let is_independent = in_blocks.is_none();
         // Entry 0 only lists the members, and every log has it.
@@ -176,7 +177,8 @@ impl Member {
         // An isolated leader neither answers nor steps down, so a time limit is needed.
         match tokio::time::timeout(within, self.raft.client_write(EncodedBatch(batch))).await {
             Ok(Ok(written)) => AppendOutcome::Appended(written.data),
-            // A leader that loses its term returns this error too, for an entry that others may have.
+            // A leader that loses its term returns this error too, for an entry that others may have. So the error
+            // counts as "not appended" only on a member that did not lead before the write.
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(redirect))))
                 if !is_leader =>
             {
@@ -211,8 +213,8 @@ impl Member {
                 Lead::Unknown("this validator leads the log, and no majority responds".to_owned())
             };
         }
-        // A leader that is connected but silent has left the log. Without a majority no election
-        // replaces it.
+        // A leader that is connected but sends no messages of Raft has left the log. openraft goes on naming it until
+        // the next election, which may never come: the reachable validators need not all run Raft.
         let has_left_log =
             reachable.contains(&leader) && self.leader_contact.leader(LEADER_SILENCE_MAX).is_none();
         if has_left_log { no_leader() } else { Lead::There(leader) }

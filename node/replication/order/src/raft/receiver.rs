@@ -78,7 +78,8 @@ fn check_may_follow(member: &Member, leader: Peer) -> Result<(), RequestError> {
     if member.participation.may_follow(leader) { Ok(()) } else { Err(RequestError::Recovering) }
 }
 
-/// Refuses the vote without asking openraft if the candidate lacks entries that this member has lost.
+/// Refuses the vote without asking openraft if the candidate lacks entries that this member has lost, or if too few
+/// members have answered since the start to know which those are.
 async fn answer_vote(
     member: &Member,
     from: Peer,

@@ -13,7 +13,7 @@
 //! 1. *Its own record* beside the directory of the log (`high_water`), which is written after every
 //!    sync. It is exact unless the power has failed, so any number of members may lose entries at once
 //!    as long as their records are there.
-//! 2. *The records of the other members*: each knows which entries this member acknowledged to it
+//! 2. *The memory of the other members*: each knows which entries this member acknowledged to it
 //!    while it led, and which entries this member wrote as a leader. This detects a loss that the
 //!    member's own record cannot show, because the whole data directory was replaced.
 //! 3. *The logs of the other members*, for one member without a record, or with an old one. Let `m`
@@ -25,11 +25,12 @@
 //!
 //! A vote is lost like an entry. Any `n - m + 1` others include a member that took part in each election
 //! that this member took part in, so their newest vote is at least as new as the lost one. The
-//! member adopts it before it handles any message of Raft.
+//! member adopts it before it votes. A member without a record, which would name its vote, also adopts it before it
+//! follows a leader.
 //!
-//! No member waits for more members than the chain itself needs: `n - m + 1` others and this member
-//! are at most the quorum of a federation with equal votes. With unequal votes fewer may be enough
-//! for the chain, so a member that has its record continues with a majority after [`WAIT_FOR_ALL`].
+//! After [`WAIT_FOR_ALL`], no member waits for more members than the chain itself needs: `n - m + 1` others and this
+//! member are at most the quorum of a federation with equal voting power. With unequal power fewer may be enough
+//! for the chain, so a member that has its record then continues with a majority.
 //!
 //! An entry that no member has any more is lost: once all others have answered and none has it, the
 //! newest entry that is left takes its place. After [`WAIT_FOR_ALL`] it is enough that the members that may have had
@@ -85,7 +86,8 @@ pub struct Recovery<E> {
 
 impl<E: Copy + Ord> Recovery<E> {
     /// The state at the start of one of `members`. `has_record` is whether the member has its own
-    /// record, and `newest_had` the newest entry in that record.
+    /// record, and `newest_had` the newest entry in that record. It may be `None` if the log still has that entry,
+    /// because Raft itself then compares candidates with it.
     pub fn new(members: u16, has_record: bool, newest_had: Option<E>) -> Self {
         let members = usize::from(members);
         Self {

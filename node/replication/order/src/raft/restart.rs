@@ -154,7 +154,7 @@ impl Inquiry {
             let Ok(Reply { peer, answer }) = joined else { continue };
             let answer = match answer {
                 Ok(bytes) => match decode_answer(&bytes) {
-                    // A malformed or incredible answer counts as none, and the next round asks again.
+                    // A malformed or incredible answer is not recorded, and the next round asks again.
                     Ok(answer) if self.is_credible(&answer) => Some(answer),
                     _ => continue,
                 },
@@ -203,7 +203,7 @@ impl Inquiry {
             report_loss(&self.recoveries, &describe_lost_entries(lost, last));
         }
         if let Some(given_up) = missing_entry(given_up, last) {
-            // An error can be ignored: it also affects the log, and that ends the process.
+            // An error can be ignored: the next write of the log writes this record again, and fails if that does.
             drop(self.member.log.high_water().set_lost(missing_entry(still_expected, last)));
             tracing::warn!(
                 target: "cairn_node::order::raft", entry = given_up.index,

@@ -1,8 +1,8 @@
 //! Decides which member replaces a failed leader, and when.
 //!
 //! openraft has no pre-vote: a member that loses its connection to the leader would stand for
-//! election, and depose a leader that all others can reach. So openraft's own timers are off. A
-//! member stands for election when most members report that they have no contact with a leader
+//! election, and end the term of a leader that all others can reach. So openraft's own timers are off. A
+//! member stands for election when a majority of the members report that they have no contact with a leader
 //! either, and their logs are not longer (Ongaro, "Consensus: Bridging Theory and Practice", 9.6).
 //! Members stand one after the other, beginning with the member after the last leader.
 
@@ -24,7 +24,8 @@ use super::{
 };
 use crate::forward::Transport;
 
-/// A member does not vote for another candidate for this long after a message of the leader.
+/// A member refuses the pre-vote of another candidate for this long after a message of the leader. The vote itself is
+/// refused only for [`OPENRAFT_LEASE`], but an honest member stands only after it has won the pre-vote.
 pub(super) const LEASE: Duration = Duration::from_millis(1200);
 /// openraft itself rejects every vote for this long after a leader's message, even a vote for that leader. It is the
 /// longest election timeout, which `openraft_config` in [`super::member`] sets to the least value that its heartbeat of
@@ -47,7 +48,8 @@ const YES: &[u8] = &[0];
 /// The answer of a member that leads, or has contact with a leader.
 const IS_LED: &[u8] = &[1];
 /// The answer of a member whose log has, or had, more entries. It would not vote for the candidate,
-/// and an election that cannot be won delays the next election.
+/// and an election that cannot be won delays the next election. A member that may not vote yet after its start gives
+/// this answer too.
 const HAS_MORE: &[u8] = &[2];
 
 /// The last contact with a leader, or with a candidate that this member voted for.

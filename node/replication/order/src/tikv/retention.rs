@@ -155,7 +155,8 @@ async fn read_deletable_end(shared: &SharedState) -> Result<u64, CallError> {
     let mut positions: Vec<u64> = keys.iter().map(|key| decode_position(values.get(key))).collect();
     positions.sort_unstable();
     let released_by_all = positions.first().copied().unwrap_or(0);
-    // This quorum counts validators, and not their voting power.
+    // This quorum counts validators, and not their voting power. It decides nothing: it only ensures that many peers
+    // have the certified blocks, which a validator that lacks the slots then fetches.
     let quorum = positions.len() * 2 / 3 + 1;
     let released_by_quorum =
         positions.get(positions.len().saturating_sub(quorum)).copied().unwrap_or(0);

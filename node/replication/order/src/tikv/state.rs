@@ -128,7 +128,8 @@ impl SharedState {
         *self.lease_changed_at.lock() = changed_at;
     }
 
-    /// Why this validator may not hold the lease; `None` if it may.
+    /// Why this validator may not hold the lease; `None` if it may. Batches reach the writer through the mesh, so a
+    /// writer that has lost the mesh but still reaches TiKV would renew its lease and hold up the log.
     pub(super) fn ineligibility(&self) -> Option<&'static str> {
         if self.supervisor.is_deposed(self.me()) {
             Some("it is deposed")

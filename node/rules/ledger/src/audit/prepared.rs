@@ -11,7 +11,8 @@ use crate::{
     vote::CertificateError,
 };
 
-/// A block whose hashes and signatures are checked. Blocks can be prepared in any order, and at the same time.
+/// A block whose hashes and signatures have been examined. It may still have an invalid certificate, which only the
+/// audit reports. Blocks can be prepared in any order, and at the same time.
 #[derive(Debug)]
 pub struct PreparedBlock {
     pub(super) block: Block,
