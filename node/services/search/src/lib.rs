@@ -198,7 +198,8 @@ impl Search {
         self.index.as_ref()?.stalled_because()
     }
 
-    /// Notifies of changes of [`Search::height`]. The value is 0 while the index is not complete.
+    /// Notifies of changes of [`Search::height`]. The value is 0 while the index is not complete. If searches are off,
+    /// it is the store's tip, at which the outputs of an owner or an asset are found.
     pub fn heights(&self) -> watch::Receiver<Height> {
         match &self.index {
             Some(index) => index.heights(),

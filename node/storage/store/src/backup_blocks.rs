@@ -33,7 +33,8 @@ impl BackupBlocks {
     }
 
     /// Sets the check that the certificate of a lost block must pass before the block is written again. The store can
-    /// make that check itself only in protocol 1, whose validators are those of the genesis.
+    /// make that check itself only in protocol 1, whose validators are those of the genesis. Without this call, the
+    /// signatures in the certificates of later protocols are not verified.
     #[must_use]
     pub fn with_certificate_check(
         self,

@@ -430,6 +430,7 @@ impl BlockTree {
             _ if shared == tip.height.0 => Some(tip.block),
             _ => header_if_stored(store, Height(shared + 1))?.map(|next| next.parent),
         };
+        // If the store or the tree lacks that id, nothing can be compared, and the tree is kept.
         if let Some(id) = last_shared_id
             && self.ids(shared - 1..shared).is_ok_and(|own| own != [id])
         {

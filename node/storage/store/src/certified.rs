@@ -19,7 +19,8 @@ pub(super) fn check(block: &Block, genesis: &Genesis) -> Result<(), StoreError> 
         return Err(foreign("has the certificate of another block".to_owned()));
     }
     // Only a header of protocol 1 has no `federation`, and its validators are those of the genesis. The store does not
-    // know the validators of later blocks, so the caller has verified their certificates.
+    // know the validators of later blocks, so its user has to verify their certificates: before a repair, or in the
+    // check that it sets with `BackupBlocks::with_certificate_check`.
     if header.federation.is_none() {
         certificate.verify_by(genesis.set()).map_err(|error| foreign(error.to_string()))?;
     }

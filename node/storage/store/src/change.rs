@@ -100,7 +100,7 @@ pub struct ChangingStore {
     plan: Plan,
     /// The other store while it is open. It is locked for a step, an erasure and pruning.
     copy: Mutex<Option<Arc<dyn Store>>>,
-    /// Whether the open copy was read back.
+    /// Whether the open copy was read back. That is done once, so the blocks that it gets afterwards are not read back.
     is_copy_checked: AtomicBool,
     /// Writes to the active store share it, and the switch excludes them.
     writes: RwLock<()>,
@@ -227,6 +227,7 @@ impl ChangingStore {
             return Ok(());
         }
         // Commits pause from here on. The second `advance` copies the blocks that were committed since the first.
+        // If they are too many for one step, commits go on, and a later step tries the switch again.
         let _no_writes = self.writes.write();
         if copier.advance()? && self.switch_to(&copy)? {
             // The earlier store is the other one now, and stays open until it is deleted.

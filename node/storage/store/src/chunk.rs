@@ -116,7 +116,8 @@ pub(super) struct ChunkReader {
 }
 
 impl ChunkReader {
-    /// Decodes the next chunk, and adds its rows to the sum.
+    /// Decodes the next chunk, checks the order of its [`PastRows`], and adds them to the sum. The steps are not
+    /// checked here: the draft of the index decodes them, compares them with the transactions, and hashes them.
     pub(super) fn read<'a>(&mut self, chunk: &'a [u8]) -> Result<Chunk<'a>, DecodeError> {
         let mut reader = reader_of(chunk);
         let committed = read_committed(&mut reader)?;

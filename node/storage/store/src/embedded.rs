@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | [`BlockFiles`] | the block log, its cache and its [`damage`] | [`segments`], [`record`], [`scan`] |
 //! | [`Indexer`] | the tip, the index, and the thread that writes it | [`crate::index`] |
-//! | [`Scrub`] | the thread that finds damage in all files | [`scrub`] |
+//! | [`Scrub`] | the thread that finds damage in the store's files | [`scrub`] |
 //!
 //! One record and one fdatasync of the block log commit a block with outcomes, certificate and position
 //! in the ordered log. Everything else is rebuilt from it. [`opening`] and [`replay`] are the start, and
@@ -146,8 +146,9 @@ impl Embedded {
     ) -> Result<Self, StoreError> {
         let options = Options::default();
         let findings = &Findings::ignored();
-        // No peer repairs a copy, so damage fails the opening.
-        // Damage that is found after the switch is repaired from peers like any other.
+        // No peer repairs a copy, so damage fails the opening. After the switch, peers repair this store like any
+        // other, so `has_peers` is set below. The genesis gives only an estimate, because the validators may have
+        // changed. The flag decides no repair: it affects only how damage is reported, and what `scrub` records.
         let has_peers = genesis.validators().len() > 1;
         let mut opened =
             Opened::read(directory, genesis, DamagedBlocks::Refuse, options, findings)?;

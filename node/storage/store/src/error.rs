@@ -70,8 +70,9 @@ pub enum StoreError {
     /// the certified one, or this store cannot do what was asked.
     #[error("{0}")]
     Foreign(String),
-    /// The store is temporarily unavailable: its backend cannot be reached, or its index is being
-    /// rebuilt. The call, including `commit`, may be repeated.
+    /// The store is temporarily unavailable: its backend cannot be reached, or the call has to wait for other work,
+    /// such as the rebuild of an index, the fetching of earlier blocks, or a change of the store. The call, including
+    /// `commit`, may be repeated.
     #[error("the store does not answer: {0}")]
     Unreachable(String),
 }

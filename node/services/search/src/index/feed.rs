@@ -1,5 +1,6 @@
 //! The indexing thread. It opens the index, adds the stored blocks, and rebuilds the index when it
-//! is damaged. Commits of blocks never wait for it.
+//! is damaged. The store never waits for it. A *commit* is here that of the index, which makes the added blocks durable
+//! and searchable.
 //!
 //! This file opens the index and recovers from failures. [`follow`] decides when to add and to commit, [`documents`]
 //! reads a block, with a cache of [`assets`], and [`purge`] removes erased words.
@@ -100,7 +101,8 @@ pub(super) struct Feed {
     options: Options,
     /// Lets the thread wait for several channels and timers at once.
     runtime: Runtime,
-    /// Searches are possible once the index has this block.
+    /// Searches are possible once the index has this block: the store's tip at the start or at the last rebuild, or the
+    /// later block at which the store has joined the chain.
     searchable_from: Height,
     /// Number of failures since the last commit.
     failures: u32,
@@ -277,7 +279,7 @@ impl Feed {
         self.logged_errors.insert(error);
     }
 
-    /// Publishes a snapshot, unless blocks are missing that were stored at the start.
+    /// Publishes a snapshot, unless the index has not reached `searchable_from` yet.
     fn publish_if_complete(&self, open: &OpenIndex) {
         let height = open.watermark.height;
         if height < self.searchable_from {

@@ -137,8 +137,8 @@ impl UncheckedIndex {
         }
         let documents: u64 =
             metas.segments.iter().map(|segment| u64::from(segment.num_docs())).sum();
-        // `META_FILE` has no checksum, so its number of documents is compared with that in the watermark. Watermarks of
-        // earlier versions have no such number.
+        // `META_FILE` has no checksum, so its number of documents is compared with that in the watermark. Only
+        // watermarks of earlier layouts lack that number, and those were refused above.
         if watermark.documents.is_some_and(|expected| expected != documents) {
             return Err(unusable(directory, "its list of files is damaged"));
         }

@@ -15,8 +15,8 @@ pub(crate) struct Options {
     /// The interval of commits while no caller waits. It is longer, because a commit costs as much
     /// as indexing many transactions.
     pub(super) idle_interval: Duration,
-    /// The pause after the first failure since a commit. Each further failure doubles it, up to six
-    /// times.
+    /// The pause after the first failure since a commit. Each further failure doubles the pause, up to 64 times this
+    /// value.
     pub(super) retry_pause: Duration,
     /// Whether stopping waits until files are merged. That is needed only if the same process opens
     /// the directory again.

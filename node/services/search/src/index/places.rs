@@ -16,13 +16,14 @@ use super::{
     terms,
 };
 
-/// The low bits of a packed place are the index within the block. Heights of the other 48 bits last for millions of
-/// years.
+/// The low bits of a packed place are the index within the block. The other 48 bits are the height, and last for
+/// millions of years at one block a second.
 const INDEX_BITS: u32 = 16;
 const INDEX_MAX: u64 = (1 << INDEX_BITS) - 1;
 const _: () = assert!(BLOCK_TRANSACTIONS_MAX <= 1 << INDEX_BITS);
 
-/// Encodes a place as one number, in the order of the chain. A height or an index that is too large saturates.
+/// Encodes a place as one number, in the order of the chain. A height or an index that is too large saturates. That
+/// happens only to the bounds of a search, as in [`pack_block_end`], and never to the place of a transaction.
 pub(super) fn pack_place(place: Place) -> u64 {
     let height = place.height.0.min(u64::MAX >> INDEX_BITS);
     let index = u64::from(place.index).min(INDEX_MAX);

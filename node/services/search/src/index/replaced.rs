@@ -147,7 +147,8 @@ impl SegmentRevisions {
     }
 }
 
-/// Matches the revisions whose successor is at or before `last_place`.
+/// Matches the revisions whose successor is at or before `last_place`. A search of a newer snapshot may set further
+/// successors meanwhile. That is harmless, because the comparison leaves out those after the height of this search.
 #[derive(Clone, Debug)]
 struct ReplacedQuery {
     segments: Segments,

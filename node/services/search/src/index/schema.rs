@@ -38,7 +38,8 @@ pub(super) const SHORT_ID_FIELD: &str = "short_id";
 const COLUMNS_FIELD: &str = "columns";
 
 /// The column of short ids has two kinds of values. This bit is set in the packed place of a replaced revision, and
-/// never in a short id, which has 32 bits. So a search for a short id never finds a place.
+/// never in a short id, which has 32 bits. So a search for a short id never finds a place. A packed place would have
+/// the bit by itself only from height 2^47 on.
 ///
 /// The two kinds have nothing else in common: sharing the column only saves a field. A new field changes the schema,
 /// and an index with another schema is rebuilt.

@@ -21,7 +21,8 @@ use crate::IndexProblem;
 pub(super) struct IndexState {
     pub(super) directory: PathBuf,
     pub(super) fields: Fields,
-    /// `None` while the index is checked or built.
+    /// `None` during the check at the start, and while the index is built. A later check leaves the snapshot in use,
+    /// unless it finds damage.
     pub(super) snapshot: RwLock<Option<Arc<Snapshot>>>,
     /// The height of the snapshot; 0 without one.
     pub(super) snapshot_height: watch::Sender<Height>,

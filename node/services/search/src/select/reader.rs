@@ -237,7 +237,8 @@ impl<'s> RowReader<'s> {
         state: Option<&OutputState>,
     ) -> Result<Option<TransactionId>, StoreError> {
         let Some(OutputState::Spent(spender)) = state else { return Ok(None) };
-        // The store has no block after `as_of`, so the height of the spender need not be looked up.
+        // The store has no block after `as_of`, so the height of the spender need not be looked up. The caller has read
+        // `state` before this reads the tip, so the spender is not above that tip.
         if self.store.tip().height <= self.as_of {
             return Ok(Some(*spender));
         }

@@ -260,7 +260,7 @@ impl BlockFiles {
         }
         certified::check(block, &self.genesis)?;
         // The block must fit between its stored neighbours, as far as these can be read. Its certificate proves it in
-        // any case.
+        // any case. From protocol 2 on, that proof is the duty of the caller of `Maintenance::repair`.
         let parent_height = Height(height.0 - 1);
         let stored_parent =
             self.read_header(parent_height).ok().flatten().map(|header| header.id());

@@ -147,7 +147,7 @@ impl Scrub {
         if span.segment != segment {
             return Err(StoreError::Unreachable(format!("block {height} was repaired meanwhile")));
         }
-        // A block that was not fetched yet has nothing to erase.
+        // A block that was not fetched yet has nothing to erase. Fetched blocks pass the eraser before they are stored.
         if !span.has_record() && self.blocks.damage().absent.contains(height) {
             return Ok(None);
         }

@@ -28,6 +28,8 @@ impl StoreReader for Embedded {
     }
 
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        // Unlike in `block`, the Merkle root is not computed, and the block is not cached: an index that is far behind
+        // would push the newest blocks out of the cache.
         self.committed_block(height, Block::decode_own)
     }
 

@@ -4,6 +4,9 @@
 //! index, or in its tree of blocks. An id covers neither the certificate nor the marks of erasure, so those are verified
 //! too. Nothing is written unless all of this holds for all blocks, so after a failure the lost files can still be put
 //! back.
+//!
+//! From protocol 2 on, only the check in [`BackupBlocks`] verifies the signatures of a certificate. The node's check
+//! passes a block whose validators it does not know, as when its copies of the changes of the federation are lost too.
 
 use std::collections::BTreeSet;
 
@@ -71,6 +74,8 @@ impl LostBlocks {
     fn check_marks(&self, block: &Block) -> Result<(), RefillError> {
         let height = block.header.height;
         for (index, mark) in block.marks() {
+            // A restore to an earlier height keeps data erased, but drops the later blocks. So the erasure may be gone
+            // from the chain if a recovery lies after this block, and not after the block that the mark names.
             let is_abandoned = self
                 .recoveries
                 .iter()

@@ -1,11 +1,12 @@
-//! Reads everything that the store keeps, slowly and for ever, so that damage is found while it can
-//! be repaired.
+//! Reads the blocks, the index and the small files of the store, slowly and for ever, so that damage is found while it
+//! can be repaired.
 //!
 //! * A damaged block is fetched from a peer ([`BlockFiles::repair`]).
 //! * An index with a damaged or missing file is replaced by a new one. Pruned blocks come from the backup.
 //! * Small files are written again.
 //!
-//! A pass continues after a restart.
+//! A pass continues after a restart. A block is compared with the checksums of its sectors, and is not decoded. The
+//! tree of blocks has a scrub of its own, and the lists of unspent outputs are checked only when read or merged.
 
 use std::{
     cell::{Cell, RefCell},

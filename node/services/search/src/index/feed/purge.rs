@@ -160,6 +160,8 @@ impl Feed {
             (Occur::MustNot, self.state.fields.term_query(replacement_term)),
         ]))?;
         let mut paths = PathCollector::new();
+        // Unlike above, a transient error of the store is returned here. That drops the writer with its pending
+        // deletion, which the next commit would otherwise apply without all the replacements.
         for place in stale.packed.iter().copied().map(unpack_place) {
             let bytes =
                 self.store.transaction(place)?.ok_or(FeedError::MissingBlock(place.height))?;
@@ -185,6 +187,7 @@ impl Feed {
             most: usize::MAX,
         };
         let mut stale = BTreeSet::new();
+        // A place above the watermark has no document yet. Its block is read later, in the form that it has then.
         for packed in find_places(&searcher, places)? {
             let place = unpack_place(packed);
             let bytes =
