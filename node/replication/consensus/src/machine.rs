@@ -112,6 +112,8 @@ pub struct Machine {
     statuses_sent: u64,
     /// The height in the last of them.
     last_status_height: Height,
+    /// The height of the tip when this machine was made. The validators of an earlier epoch may have decided it.
+    initial_height: Height,
     /// The double signings for which evidence was stored.
     double_signings: BTreeSet<SigningSlot>,
     /// Peers that claimed another block at the height of the tip. One claim per peer is logged.
@@ -154,6 +156,7 @@ impl Machine {
             status_timer: None,
             statuses_sent: 0,
             last_status_height: tip.height,
+            initial_height: tip.height,
             double_signings: BTreeSet::new(),
             conflicting_peers: BTreeSet::new(),
             set,

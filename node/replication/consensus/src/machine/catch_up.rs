@@ -171,8 +171,8 @@ impl Machine {
     }
 
     /// Two certificates for different blocks of one height mean that more than a third of the power
-    /// signed twice. The validator stops. Recoveries, and heights below the tip, need the validators of
-    /// earlier heights: the server's `branch_check` compares them.
+    /// signed twice. The validator stops. Recoveries, heights below the tip, and the initial tip need the
+    /// validators of earlier heights: the server's `branch_check` compares them.
     fn check_fork(
         &mut self,
         from: Peer,
@@ -180,6 +180,10 @@ impl Machine {
         certificate: &Certificate,
         effects: &mut Vec<Effect>,
     ) {
+        // A quorum of a new epoch need not be one of the epoch before, so its precommits there prove no fork.
+        if header.height == self.initial_height {
+            return;
+        }
         let block = header.id();
         // The limit on rounds in `check_certificate` does not apply: this certificate is never stored, and the
         // precommits of a quorum for another block prove the fork in any round.
