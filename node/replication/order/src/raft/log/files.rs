@@ -58,6 +58,10 @@ impl LogFiles {
             segments.push_back(Segment::open(segment_path(directory, number), chain, number)?);
         }
         let end = replay_segments(&mut segments, index)?;
+        // A killed process may have left its last records in the page cache only, and they now count as durable.
+        if let Some(last) = segments.back() {
+            last.file.sync_data()?;
+        }
         let last_spare_number = spares.iter().filter_map(|path| file_number(path)).max();
         let last_spare_number = last_spare_number.unwrap_or(0);
         Ok(Self { segments, end, spares, last_spare_number, failure: None })
