@@ -35,7 +35,7 @@ pub trait Recovery: std::fmt::Debug + Send + Sync {
     /// Promises to cast no vote at the height of a document, and adds the member's approval.
     ///
     /// # Errors
-    /// Why the document cannot be approved. The validator has approved nothing then.
+    /// Why the document cannot be approved. If only the signing has failed, the promise holds.
     fn approve(&self, request: ApprovalRequest) -> Result<Document, String>;
     /// Gets the certificate of an approved document, and stores its block. Returns its height.
     ///

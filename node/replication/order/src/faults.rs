@@ -17,7 +17,9 @@ use crate::{
 /// What a leader does with a forwarded batch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Fault {
+    /// It does not answer.
     Drops,
+    /// It appends nothing, and answers that the outcome is unknown, as a leader does after a failed write.
     Rejects,
     /// It claims this position.
     Claims(u64),

@@ -3,7 +3,7 @@
 //! 1. An [`Erasure`] is a declaration with targets and a [`Ground`]. The rules check its authority
 //!    ([`Request`]) from the state alone, because a validator need not have old blocks.
 //! 2. Whoever has a block asks whether the erasure [covers](Erasure::covers) a transaction in it, and then
-//!    replaces the bytes by their [`erased_form`], which has the same leaf.
+//!    replaces the bytes by their [`erased_form`], which has the same leaf in the block's Merkle tree.
 //! 3. The leaf proves all of an erased form but its [`Mark`]. So a mark from another node is only a claim,
 //!    until its erasure [proves](CommittedErasure::proves) it.
 

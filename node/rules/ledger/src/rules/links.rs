@@ -68,7 +68,8 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let link = self.open_link(view, next.chain, DATA)?;
         check_link_number(next, link.number + 1)?;
-        // A block freezes a link only once. Otherwise anybody could repeat the proof after the members reopen the link.
+        // A recovery freezes a link only once. Otherwise anybody could repeat the proof after the members reopen the
+        // link. A fork leaves no such entry: its proof counts as long as the link accepts both of its blocks.
         let is_used = self.registry.get(view, frozen_by_key(proof.block().header.id())).is_some();
         if is_used || link.after(proof).as_ref() != Some(next) {
             let why = "does not lead from the current version of the link to this one";

@@ -129,6 +129,7 @@ impl<'a> EmbeddedTree<'a> {
                 partition.spent.into_iter().filter_map(|(at, spender)| Some((at, spender?)));
             let rows =
                 PastRows { committed: Vec::from_iter(partition.committed), spent: spent.collect() };
+            // The earlier store kept its saved state in a directory of this name.
             let outputs = saved
                 .outputs(byte)
                 .map_err(read_error(&directory.path.with_file_name("snapshot"), 0))?;
