@@ -2,7 +2,7 @@
 //! come from the state, so they stay spendable, and a wallet does not wait until a block is read from a backup.
 //!
 //! With `source=state` every row comes from the state alone, even if its block is here. So all nodes give the same
-//! bytes, which a certified read needs.
+//! bytes, which a certified read needs, unless a page ends early because of the outputs that the store has skipped.
 //!
 //! The *state* has the owners and the amount of each unspent output, but not its transaction. A node that has *dropped*
 //! old blocks may still read them from a backup; those that it has *pruned* it cannot read at all.
@@ -230,6 +230,8 @@ impl StatePageReader {
                 }
             }
             skipped_by_store += part.passed();
+            // This count depends on how the node reads: one without lists of unspent outputs skips every spent one. So
+            // nodes may cut such a page at different places, and a certified read then needs a quorum that reads alike.
             if part.next.is_none() || skipped_by_store >= UnspentRange::PASSED_MAX {
                 break part.next;
             }

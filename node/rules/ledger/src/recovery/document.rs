@@ -144,6 +144,7 @@ impl Document {
         let height = header.height;
         let round = self.round_number();
         let block = header.id();
+        // From protocol 2 on, the bitmap of signers has this fixed width, however many validators there are.
         let certificate = Certificate { height, round, block, signatures }.encode(VALIDATORS_MAX);
         // The 0 stands for the number of founders. Only a block of protocol 1 needs it, and that is never a recovery.
         let block = Block::decode(&Block::join(&unsigned_block, &certificate)?, 0)?;

@@ -98,7 +98,7 @@ pub(super) fn exists_term(path: &PathHash) -> TermHash {
 
 /// The term of documents that have numbers or strings at a path, and that the path's column does not describe: the path
 /// had no column when the document was added, the document has both numbers and strings there, or its first value there
-/// is of another type.
+/// is neither a number nor a string.
 pub(super) fn irregular_term(path: &PathHash) -> TermHash {
     hash(b'o', &[path])
 }

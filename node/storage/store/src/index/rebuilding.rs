@@ -77,7 +77,7 @@ impl Rebuild<'_> {
         fs::rename(&renewal.path, &draft.path).map_err(io_error("renaming", &renewal.path))?;
         self.directory.sync_parent()?;
         self.directory.take(&draft)?;
-        // The rebuild is over, so its finding is repaired from the start. So is the damage that has caused it.
+        // The rebuild is over, so its finding is repaired at once. So is the damage that has caused it.
         self.findings.add(Problem::IndexRebuiltFromBackup, &self.directory.path, "");
         self.findings.mark_repaired(Problem::IndexRebuiltFromBackup);
         self.findings.mark_repaired(Problem::IrreplaceableFile);
