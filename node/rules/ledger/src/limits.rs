@@ -35,7 +35,7 @@ pub const DECLARATION_BYTES_MAX: usize = 32 * INPUTS_MAX;
 pub const CLASS_BYTES_MAX: usize = 32 * 1024;
 
 /// The steps that the check of any value against a schema may take before protocol 5. Those protocols count steps in
-/// their own way.
+/// their own way. The module `work` says what a step is.
 pub const SCHEMA_STEPS_BASE: usize = 10_000;
 
 /// The steps that such a check may take for each byte of the value, beyond [`SCHEMA_STEPS_BASE`].
@@ -150,9 +150,11 @@ const _: () = assert!(TRANSACTION_BYTES_MAX + 64 <= BATCH_BYTES_MAX);
 // A block consists of whole batches, so it must have space for at least one.
 const _: () = assert!(BATCH_TRANSACTIONS_MAX <= BLOCK_TRANSACTIONS_MAX);
 const _: () = assert!(BATCH_BYTES_MAX <= BLOCK_BYTES_MAX);
-// A full block fits into one message: transactions, an outcome each, header and certificate. The erased form of a
-// refused copy is so short that the text of its refusal fits into the excess.
+// The erased form of a refused copy is at most 320 bytes longer than the copy: it has 384 bytes if it repeats the ids
+// that the copy has claimed, of 64 digits each. So the text of its refusal fits into the excess too.
 const _: () = assert!(320 + REFUSAL_BYTES_MAX <= ERASED_EXCESS_MAX);
+// A full block fits into one message. The numbers are generous bounds in bytes: for the length and the outcome of a
+// transaction, for a signature in the certificate, and for the header.
 const _: () = assert!(
     STORED_BLOCK_BYTES_MAX + BLOCK_TRANSACTIONS_MAX * 16 + VALIDATORS_MAX * 128 + 4096
         <= FRAME_BYTES_MAX

@@ -43,8 +43,8 @@ impl Reserved {
 
     /// Adds the body hash of a CREATE, which is the message that it signs. A copy with rearranged signatures has
     /// another id and spends nothing, so only this hash keeps the ledger from committing both. An arrival or a refund
-    /// needs none, because its move is paid once. Nor does a CREATE whose [`Terms`] are empty: it has only an
-    /// idempotency key, which is taken once.
+    /// needs none, because its move is paid once. A CREATE whose [`Terms`] are empty gets none: it has an idempotency
+    /// key, which is taken once, or only empty lists, and is then no more protected than one without `$cairn`.
     pub(in crate::transaction) fn add_created_body(
         &mut self,
         id: TransactionId,
