@@ -191,7 +191,7 @@ async fn submit_single(
     check_no_pending_spender(api, &admitted)?;
     let was_pending = api.mempool.is_pending(&id);
     // The height is read before the submission, because a later block may decide the transaction, and a report must not
-    // call it pending at that block's height.
+    // call it pending at that block's height. `Report::committed` raises the height to that of the deciding block.
     let height = api.query.height();
     let outcome = submit(api, vec![admitted], wait, submission).await?.pop();
     match outcome {

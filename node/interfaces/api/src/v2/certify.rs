@@ -139,8 +139,9 @@ fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError> {
         }
     };
     let metered_result = query.with_checks([&**admitted], |view, checks| {
-        // Normally only the time that the chain has reached makes a transaction expire. Here the clock does, as it will
-        // in the next block. An `EXPIRED` of this check is only a prediction: the client gets the block's decision.
+        // Normally a transaction expires only once the time of the chain has passed its deadline. This check uses the
+        // time that is expected for the next block instead. So its `EXPIRED` is only a prediction, and the client gets
+        // the block's decision.
         checks.rules.time.reached_ms = checks.rules.time.expected_ms;
         let metered_result = checks.within_steps(|rules| rules.check(view, &admitted));
         // The mempool needs the steps to limit its batches.

@@ -114,6 +114,7 @@ async fn get_proof(api: &Arc<Api>, uri: &Uri, kind: ProofKind) -> Result<Respons
         Ok(At { height: query.height(), found: query.tree_path(subtrees(height, size))? })
     });
     let At { height: as_of, found: path } = reading.await?;
+    // The answer is a file for `cairn_verifier`, which checks the version of its layout in `format`.
     let proof = json!({ "format": 1, height_name: height, size_name: size, "path": path });
     Ok(with_height(as_of, json_text(StatusCode::OK, format!("{proof:#}\n"))))
 }

@@ -102,8 +102,9 @@ async fn list_erasures(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> 
     // `entries` gives `None` if the cursor names no erasure.
     let (items, has_more) =
         api.read_blocking(move |_| eraser.entries(&selection)?.ok_or(ApiError::Cursor)).await?;
-    // A node does not know the erasures in blocks that were dropped before it read them. A list from the oldest on then
-    // fails at once. A list from the newest on is served as far as it is known, and its last cursor leads to the error.
+    // A node does not know the erasures in blocks that were dropped before it read them. If the list includes such
+    // blocks, a request for the oldest first fails at once. A request for the newest first gets the known erasures, and
+    // always a cursor. The page after the last known erasure is empty, and fails.
     let has_more = has_more || completeness.is_err();
     if !newest_first || items.is_empty() {
         completeness?;

@@ -94,6 +94,7 @@ fn read_page(
     };
     let last_block = if last > Height(0) { Some(query.block_to_copy(last)?) } else { None };
     let blocks = heights.into_iter().map(|height| query.block_to_copy(height));
+    // Only blocks of protocol 1 need the number of validators in the genesis, as the width of their bitmap of signers.
     let page = FeedPage::encode(last_block.as_deref(), blocks, query.genesis().validators().len())?;
     Ok(At { height: tip, found: page })
 }

@@ -188,7 +188,8 @@ pub(super) async fn notices(
 
 async fn get_notices(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     // The body is dropped at once, so that it does not count against the limit of all bodies during the long poll. The
-    // parsed request is small, and need not count.
+    // parsed request does not count either. Its lists of moves are limited to `MOVES_MAX` items, but only the size of
+    // the body limits `classes`.
     let notice_request = parse_notice_request(&read_json_body(api, request).await?.bytes)
         .map_err(|reason| invalid_body("a request for notices", &reason))?;
     wait_for_federation(api).await?;
