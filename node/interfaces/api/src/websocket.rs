@@ -84,7 +84,7 @@ enum StreamEnd {
     Stopping(&'static str),
     /// The server disconnected the client.
     ByServer(DisconnectReason),
-    /// The client violated the protocol.
+    /// The client violated the protocol. Any other failed read counts as this too, unless it is `TooLong`.
     ProtocolError,
     /// The client sent a message that is too long.
     TooLong,

@@ -168,8 +168,9 @@ async fn find_outputs(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     }
     let mut reader = OutputReader::new(with_asset);
     let read_item = move |query: &Query, row: &Row, _: Height| reader.read(query, row);
-    // Earlier releases add the decimal places only for `include=asset`. Validators must give the same bytes for a
-    // certified read, so without that parameter it gets them only when no validator can run such a release.
+    // Earlier releases add the decimal places only for `include=asset`, and all validators must give the same bytes for
+    // a certified read. So a certified read without that parameter gets the decimal places only from protocol 5 on,
+    // when no validator can run such a release.
     let with_decimals = with_asset || may_add_fields(api, certified::pinned_height().is_some());
     let complete = move |query: &Query, outputs: Vec<Output>| {
         add_decimals(query, outputs, |output| with_decimals.then_some(output.asset_id))
@@ -225,6 +226,7 @@ fn read_step(query: &Query, row: &Row, as_of: Height) -> Result<RowItem<Step>, S
 
 fn read_statement(query: &Query, row: &Row, _: Height) -> Result<RowItem<Attestation>, StoreError> {
     let statement = catalog::statement_at(query, row)?;
+    // Only the data counts towards the size of the page, although the whole transaction was read.
     let bytes = statement.data.as_ref().map_or(0, |data| data.get().len());
     Ok(RowItem::new(statement, bytes))
 }

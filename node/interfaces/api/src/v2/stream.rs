@@ -280,6 +280,9 @@ fn invalid(name: &'static str, wanted: &str) -> ApiError {
 }
 
 /// A response whose body is the stream. Its parts are made when the client reads them.
+///
+/// A client that does not read is disconnected after `ServerLimits::write_timeout`, by default 30 s, as for any other
+/// response. The 10 s in the description of the route are `StreamLimits::write_timeout`, which ends only a WebSocket.
 fn server_sent_events(event_stream: EventStream, stop: StreamStop) -> Response {
     let body = EventBody { event_stream, stop, has_begun: false };
     let body = Body::from_stream(stream::unfold(Some(body), next_chunk));
@@ -301,8 +304,8 @@ struct EventBody {
 type BodyChunk = Result<Bytes, Infallible>;
 
 /// Returns the next part of the body, and the state for the call after it; that state is `None` after the last
-/// part. The body ends with its [`StreamStop`], or with a comment that says why a
-/// block cannot be read.
+/// part. The body ends when its [`StreamStop`] gives a reason to stop. It also ends when a block cannot be read, and
+/// its last part is then a comment line that says why.
 async fn next_chunk(body: Option<EventBody>) -> Option<(BodyChunk, Option<EventBody>)> {
     let mut body = body?;
     if !body.has_begun {

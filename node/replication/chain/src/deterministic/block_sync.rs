@@ -32,7 +32,8 @@ pub(super) struct BlockSync {
     received: VecDeque<(Peer, Block)>,
     /// The block whose certificate the machine verifies.
     offered: Option<(BlockId, Block)>,
-    /// The highest block whose certificate a peer has shown.
+    /// The highest height for which `receive` has verified a certificate. It checks only the last block of a response
+    /// with more than two blocks, so this may be below the tip.
     highest_certified: Height,
 }
 

@@ -111,8 +111,8 @@ impl<H: Host> Chain<H> {
             let decided_by = if index == 0 { first_decided_by } else { DecidedBy::Certificate };
             self.finish_block(stored, decided_by)?;
             if let Some(next) = run.get(index + 1) {
-                // The machine takes the scores of the proposers from `next`, and must have them before `update_signer`
-                // below. That may drop the queue, and copy the scores to a new machine. So this input is not queued.
+                // The machine takes the scores of the proposers from `next`. This input is not queued, because
+                // `update_signer` below may drop the queued inputs, and copy the machine's scores to a new machine.
                 let tip = stored.tip.clone();
                 let next = next.block.header.clone();
                 let effects = self.machine.step(Input::CommittedWithNext { tip, next });

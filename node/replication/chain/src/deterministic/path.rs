@@ -170,7 +170,8 @@ impl Path {
 }
 
 impl<H: Host> Chain<H> {
-    /// The position up to which the log's transactions are here or in a block.
+    /// The position up to which the log's transactions are here or in a block. From protocol 3 on, the log has no
+    /// transactions, and the result is the tip's `order`, which is a count of batches and no position in the log.
     pub fn log_end(&self) -> Position {
         match &self.path {
             Path::Direct(_) | Path::BodiesOnly => self.executor.tip().order,
