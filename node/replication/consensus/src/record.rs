@@ -14,8 +14,8 @@ use super::message::{
     take_round_number, take_round_option, take_validator, take_vote,
 };
 
-/// A record of the journal: an input of the voting rules. Replaying the records in order
-/// restores the state, and needs no new signatures.
+/// A record of the journal: an input of the voting rules. Replaying the records in order restores the state. The replay
+/// reuses this validator's recorded signatures, and signs only what the crash has kept out of the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
     /// A vote of any validator.
@@ -30,8 +30,8 @@ pub enum Record {
         header: Box<Header>,
         /// The proposer in that round.
         proposer: Peer,
-        /// A copy of [`SignedProposal::valid_round`], which the voting rules take from the proposal itself. It is
-        /// recorded because a replay repeats the exact input of Malachite, the library that implements those rules.
+        /// Written as `None`, because the voting rules take [`SignedProposal::valid_round`] from the proposal itself.
+        /// The field exists because the record mirrors an input of Malachite, the library that implements those rules.
         valid_round: Option<u32>,
         /// Whether the block is valid.
         valid: bool,

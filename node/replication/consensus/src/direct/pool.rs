@@ -117,7 +117,8 @@ pub(crate) struct Pool {
     queues: Vec<Queue>,
     locations: HashMap<BatchId, Location>,
     recent_blocks: RecentBlocks,
-    /// The batches that have left the pool or were refused.
+    /// The batches that are in a block, have expired, were oversized or were refused. One that was dropped for room, or
+    /// was held only for a vote on another block, is not added, so it can be asked for again.
     ended: RecentBatches<Arrival>,
     /// The batches that have left with each of the last [`SERVED_BLOCKS`] blocks, newest first.
     served: VecDeque<Vec<Arc<SignedBatch>>>,
@@ -176,7 +177,8 @@ impl Pool {
 
     /// Whether another batch of an origin fits. The room is larger than the origin's window, because this
     /// validator may be behind the origin, and so still hold batches that the origin has seen in a block. A
-    /// batch that a proposal names may take the room of one more block.
+    /// batch that a proposal names may take the room of one more block. So may a new batch of this validator, for which
+    /// the caller sets `is_proposed` too.
     fn has_room(&self, origin: Peer, is_proposed: bool) -> bool {
         let Some(queue) = self.queues.get(usize::from(origin)) else { return false };
         let extra_blocks = usize::from(is_proposed);

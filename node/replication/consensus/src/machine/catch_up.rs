@@ -180,7 +180,8 @@ impl Machine {
         certificate: &Certificate,
         effects: &mut Vec<Effect>,
     ) {
-        // A quorum of a new epoch need not be one of the epoch before, so its precommits there prove no fork.
+        // The validators of the previous epoch may have decided this height, and the machine knows only the present
+        // ones. Their precommits for a height that was not theirs to decide would prove no fork.
         if header.height == self.initial_height {
             return;
         }

@@ -163,10 +163,10 @@ impl Machine {
         }
         let first_listed = status.seen.first().map_or(0, |seen| seen.round);
         for (&round, messages) in self.current.rounds() {
-            // A status lists the latest rounds of which the peer has messages, so the peer has none of an unlisted
-            // round from the first listed one on. Earlier rounds are usually over, and are skipped. This validator's
-            // round is sent in any case: the listed rounds may be ahead of the peer's own, and this validator needs the
-            // peer's votes in it.
+            // A status lists the latest rounds of which the peer has messages. If a round after the first listed one is
+            // not listed, the peer has nothing of it. Rounds before the first listed one are usually over, and are
+            // skipped. The exception is this validator's own round, in which it needs the peer's votes. The peer may
+            // still be in that round, because it also lists rounds that it has not reached.
             let seen = match status.seen.iter().find(|seen| seen.round == round) {
                 Some(seen) => *seen,
                 None if round >= first_listed || round == own_round => {

@@ -135,7 +135,7 @@ pub(super) fn check_signers(
         }
         previous = Some(index);
         let validator = set.validators().get(usize::from(index));
-        // This cannot overflow, because the genesis limits the total power.
+        // This cannot overflow, because a set's total power is at most `VOTING_POWER_TOTAL_MAX`.
         power += validator.ok_or("the signer is not a validator")?.power;
     }
     if threshold.is_met(power, set.total_power()) {

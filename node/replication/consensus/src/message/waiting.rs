@@ -85,7 +85,7 @@ impl WaitingVotes {
         self.votes.push(vote);
     }
 
-    /// Counts a vote of this validator toward a quorum. [`VerifiedVotes`] has only votes that were received.
+    /// Counts a vote of this validator toward a quorum. Signing a vote does not add it to [`VerifiedVotes`].
     pub fn record_own_vote(&mut self, vote: &SignedVote) {
         self.own_votes.retain(|earlier| earlier.kind != vote.kind);
         self.own_votes.push(vote.clone());
