@@ -280,8 +280,8 @@ impl Access {
             self.charge_request_to_address(address)?;
         }
 
-        // A stream's token leaves the query even if a header has a credential too, because routes reject unknown
-        // parameters, and logs must not contain the token.
+        // A stream's token is removed from the query even if a header has a credential too, because routes reject
+        // unknown parameters, and logs must not contain the token.
         let mut fallback_credential = credentials::take_token_from_query(request);
         // A person who has signed in to the explorer sends the credential in a cookie.
         if fallback_credential.is_none()

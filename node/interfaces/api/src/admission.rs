@@ -334,8 +334,8 @@ fn provisional_rejections(results: &[AdmissionResult]) -> Vec<ProvisionalRejecti
     let mut provisional: Vec<ProvisionalRejection> = Vec::new();
     for (index, result) in results.iter().enumerate() {
         let Some(mut missing) = missing_state(result) else { continue };
-        // The input may be an output of another transaction of this list. If that one is rejected provisionally, this
-        // one waits for the same state. Otherwise no block of other validators changes this rejection.
+        // The input may be an output of another transaction of this list. If that one comes earlier and is rejected
+        // provisionally, this one waits for the same state. Otherwise this rejection stands.
         if let Missing::Input(input_id) = missing
             && let Some(input_index) =
                 results.iter().position(|other| transaction_id(other) == Some(input_id))

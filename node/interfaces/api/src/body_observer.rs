@@ -12,7 +12,7 @@ use hyper::body::{Frame, SizeHint};
 pub(super) trait BodyObserver: Send + Unpin + 'static {
     /// Called for each chunk with its size in bytes.
     fn on_chunk(&mut self, _bytes: usize) {}
-    /// Called when the body is complete.
+    /// Called when the body is complete, possibly more than once.
     fn on_complete(&mut self) {}
 }
 

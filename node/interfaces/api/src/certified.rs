@@ -67,11 +67,12 @@ const ROUTES: &[&str] = &[
 
 const MEDIA_TYPE: &str = "application/vnd.cairn.certified+json";
 
-/// Maximum length of a question, in bytes. The longest filter has 12 KiB when it is encoded.
+/// Maximum length of a question, in bytes. It has room for the longest filter, whose 4 KiB can become 12 KiB when they
+/// are percent-encoded.
 pub const QUESTION_BYTES_MAX: usize = 16 * 1024;
 
 /// Maximum size of a result, in bytes. The file of a certified read has the result as a JSON string, which takes at
-/// most twice as many. So that file is within the verifier's limit.
+/// most twice as many bytes. That leaves 2 MiB of the verifier's `READ_BYTES_MAX` for the rest of the file.
 const RESULT_BYTES_MAX: usize = 7 << 20;
 
 tokio::task_local! {

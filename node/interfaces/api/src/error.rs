@@ -20,7 +20,8 @@ mod response;
 
 const LOG_TARGET: &str = "cairn_node::api::error";
 
-/// `Retry-After` in seconds for a damaged block: a connected peer replaces it within this time.
+/// `Retry-After` in seconds for a damaged block. It equals the interval at which `cairn_chain::repair` looks for such
+/// blocks. Fetching a copy from a peer takes further time, so the first retry can fail too.
 const RETRY_DAMAGED_S: u64 = 2;
 
 /// `Retry-After` in seconds while the issuer of tokens does not respond.

@@ -47,7 +47,7 @@ type KeyEntries = HashMap<[u8; 32], Arc<KeyEntry>>;
 pub(super) struct Keys {
     path: PathBuf,
     entries: RwLock<KeyEntries>,
-    /// The entries of the last file that was valid as a whole.
+    /// The entries of the last file that was valid as a whole. An invalid file cannot give these keys more rights.
     last_valid_entries: RwLock<KeyEntries>,
 }
 

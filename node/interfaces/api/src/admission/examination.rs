@@ -33,8 +33,8 @@ use super::{
 /// Returns the results of each request. `verdicts` has an element for each transaction of the requests, in their
 /// order.
 ///
-/// Each client gets the steps of one block, so that it cannot hold up the others. Its further transactions get no
-/// result, and their request queues them again.
+/// Each client gets the steps of one block, so that it cannot hold up the others. The unit that exceeds this limit is
+/// still finished. The client's further transactions get no result, and their request queues them again.
 pub(super) fn examine(
     query: &Query,
     mempool: &Mempool,

@@ -53,8 +53,8 @@ impl KeyFetcher {
         parse_keys_url(&text, &self.issuer).map_err(|reason| format!("{url}: {reason}"))
     }
 
-    /// `settings_for` bypasses the proxy for a loopback URL: it may lack TLS, and a proxy could answer with keys of its
-    /// own. Redirects are not followed, so the answer comes from the URL that [`is_secure_url`] has accepted.
+    /// A loopback URL may lack TLS, so a proxy could answer with keys of its own. `settings_for` bypasses the proxy for
+    /// such a URL. Redirects are not followed, so the answer comes from the URL that [`is_secure_url`] has accepted.
     fn get_text(&self, url: &str) -> Result<String, ureq::Error> {
         let tls = http::tls(self.authorities.as_ref());
         let settings = http::settings_for(&[url.to_owned()], tls);
