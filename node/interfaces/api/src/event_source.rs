@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-/// Maximum size of a failure in bytes.
+/// Maximum size of a failure's body in bytes. A longer body is left out of the stream.
 const FAILURE_BYTES_MAX: usize = 16 * 1024;
 
 /// Whether a request is that of an `EventSource`: it accepts nothing but events. Clients that also

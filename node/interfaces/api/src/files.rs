@@ -16,8 +16,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The last error that [`set_rejected`] got for each file. It is global, because the files belong to the process.
 static REJECTED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
 
-/// The errors of the files of API keys, an issuer's keys and TLS that were replaced by invalid ones. The next start would
-/// fail for these files.
+/// The error of each watched file that was replaced by an invalid one. The watched files hold API keys, an issuer's
+/// keys, and the certificate and key for TLS. The next start would fail for such a file.
 pub fn rejected_files() -> Vec<String> {
     REJECTED.lock().values().cloned().collect()
 }

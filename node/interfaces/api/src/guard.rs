@@ -81,6 +81,7 @@ impl Exchange<'_> {
         mut request: Request,
         bytes_max: usize,
     ) -> Result<AdmittedRequest, ApiError> {
+        // `None` says that the service has no web pages, so no credential is taken from a cookie.
         let permit = self.guard.access.admit(&mut request, &mut self.log, None).await?;
         let (head, body) = request.into_parts();
         let body = self.guard.bodies.read(&head, body, bytes_max).await?;
@@ -119,6 +120,8 @@ impl fmt::Display for Credential {
         match self {
             Self::Key(name) => write!(f, "key:{name}"),
             Self::Subject(subject) => {
+                // The text goes into logs and error messages, so the subject is escaped and cut to 128 characters.
+                // Grants compare the whole subject.
                 write!(f, "subject:{:.128}", subject.escape_debug().to_string())
             }
         }

@@ -68,7 +68,7 @@ pub async fn newest_searchable_height(api: &Arc<Api>) -> Result<Height, ApiError
     Ok(api.search.height()?)
 }
 
-/// The height of the last block up to `as_of` whose time is at most `until_ms`.
+/// The height of the last block up to `as_of` whose time is at most `until_ms`; 0 if there is none.
 pub async fn last_height_until(
     api: &Arc<Api>,
     until_ms: u64,

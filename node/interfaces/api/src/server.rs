@@ -102,8 +102,8 @@ impl Serving {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PeerAddress(pub(super) SocketAddr);
 
-/// Signals long responses, such as streams, that the server stops. The server waits until all
-/// copies are dropped, including those of upgraded connections.
+/// Signals long responses, such as streams, that the server stops. The server waits until all copies are dropped,
+/// including those of upgraded connections, but at most for [`ServerLimits::shutdown_timeout`].
 #[derive(Clone, Debug)]
 pub(super) struct ServerShutdown(Option<Arc<ShutdownSignals>>);
 

@@ -1,9 +1,8 @@
 //! Logs and traces a request that submits transactions.
 //!
-//! There are three outputs: the access log has the number of transactions and the block that
-//! decided them; two lines at level debug record when the transactions were admitted and when the
-//! last one was decided; and the trace of the first transaction, if it is sampled. All work is per
-//! request, not per transaction.
+//! There are three outputs. The access log has the number of transactions and the block that decided them. Two lines at
+//! level debug record when the transactions were admitted and when the last one was decided. The first transaction has
+//! a trace, if it is sampled. Each output is written for the whole request, not for each transaction.
 
 use std::sync::Arc;
 

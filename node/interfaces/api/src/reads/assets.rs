@@ -275,7 +275,8 @@ impl<'a> HistoryReader<'a> {
             };
             let (amount, owners) = match spent {
                 Some(OutputSummary { amount, owners }) => (Some(amount), owners),
-                // An input that creates shares spends no output. It lists the issuers.
+                // An input that creates shares spends no output. It lists the issuers, or whoever has signed an
+                // arrival or a refund.
                 None => (None, Owners::all_of(&owners_before)),
             };
             inputs.push((StepInput { owners_before, fulfills, amount }, owners));

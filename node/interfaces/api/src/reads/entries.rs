@@ -130,7 +130,8 @@ pub(crate) fn complete_escrow(
     Ok(EscrowEntry { escrow, decimals, frozen_by, expires_ms })
 }
 
-/// The rules of an asset. Before protocol 4 there are none, and nothing is read.
+/// The rules of an asset. A record has those of the version that its owner had accepted at `as_of`. Before protocol 4
+/// there are none, and nothing is read.
 pub(crate) fn asset_rules(
     query: &Query,
     asset: TransactionId,

@@ -178,8 +178,8 @@ impl StateReader {
     }
 }
 
-/// The id of the freeze that stops an asset. A freeze counts only if the asset's rules grant that power, which its
-/// standing checks. That reads the whole class, so it is done only if there is a freeze.
+/// The id of the freeze that stops an asset. A freeze counts only if the asset's rules grant the power to freeze.
+/// `Query::standing` checks that, but reads the whole class, so it is called only if there is a freeze.
 pub(crate) fn freeze_in_force(
     query: &Query,
     asset: TransactionId,

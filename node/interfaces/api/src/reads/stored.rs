@@ -68,7 +68,7 @@ pub struct Input {
     fulfillment: String,
     /// The owners of the output, or the issuers. Under a threshold not all have signed.
     pub owners_before: Vec<String>,
-    /// The output that it spends; `None` if its transaction creates an asset.
+    /// The output that it spends; `None` if its transaction creates an asset, or is an issue, an arrival or a refund.
     #[serde(default, deserialize_with = "deserialize_reference")]
     pub fulfills: Option<Reference>,
 }

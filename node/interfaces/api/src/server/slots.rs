@@ -147,7 +147,8 @@ impl Drop for ConnectionSlot {
     }
 }
 
-/// A request in progress, until the last byte of its response is sent.
+/// A request in progress, until hyper drops the body of its response. hyper does that when it has buffered the last
+/// chunk, so an eviction can cut off a response that a slow client is still reading.
 #[derive(Debug)]
 pub(super) struct ActiveRequest(Arc<ConnectionSlot>);
 

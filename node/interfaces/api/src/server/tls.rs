@@ -26,7 +26,7 @@ use crate::files::{FileWatcher, set_rejected};
 
 const LOG_TARGET: &str = "cairn_node::api::server::tls";
 
-/// A certificate that expires sooner than this is logged as a warning.
+/// A certificate that expires sooner than this needs attention. This module warns of it only when it loads the files.
 const EXPIRY_WARNING_S: i64 = 14 * 24 * 60 * 60;
 
 /// PEM files of a certificate and its key.

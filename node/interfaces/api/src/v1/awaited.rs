@@ -1,8 +1,8 @@
 //! Tracks the transactions for whose decision a client waits. If two clients send the same transaction at the same
 //! time with `mode=commit`, the second fails, as in BigchainDB.
 //!
-//! Anyone can claim any id. So a request excludes only requests with the same bytes until admission has checked it, and
-//! all requests with its id afterwards.
+//! Anyone can claim any id. So until admission has checked a request, it excludes only requests with the same bytes.
+//! After the check, it excludes all requests with its id.
 
 use std::{
     collections::HashSet,
