@@ -19,7 +19,7 @@ use cairn_ledger::{
 };
 
 /// A failed turn adds this to the score. A decided block lowers its proposer's score by one, and to at most this
-/// value. A validator with a greater score is passed over: it has failed twice within eight of its turns.
+/// value. A validator with a greater score is passed over: it has failed again before its score was back at 0.
 const FAILURE_SCORE: u8 = 8;
 
 /// The greatest score. The header of a recovery has the text [`cairn_ledger::recovery::MARK`] in place of the scores.

@@ -3,8 +3,8 @@
 //! A *check* is one run of a thread over some waiting transactions, whose signatures it verifies together: a signature
 //! costs four times as much alone as among 1,024. A check begins at once while a core is free, except that a further
 //! check of peers needs the load [`WORTH_A_THREAD`]. Otherwise transactions pile up in their [`WorkSource`], and the
-//! next check takes about [`CHECK_LOAD`] of them: batches of peers, or requests of clients that are filled up with
-//! such batches. Each [`Lane`] may always run one check, so neither starves the other.
+//! next check takes about [`CHECK_LOAD`] of them from one [`Lane`]. If that is the clients' lane and room is left, the
+//! check takes batches of peers too. Each lane may always run one check, so neither starves the other.
 
 #[cfg(test)]
 mod tests;

@@ -24,7 +24,7 @@ use super::{
 
 const TAG: &str = "cairn/addresses\0";
 
-/// The length of the longest host name with a port.
+/// Room for a host name of 255 bytes, a colon, and a port of five digits.
 const ADDRESS_BYTES_MAX: usize = 261;
 
 /// An announcement with the longest names and addresses of the most validators is shorter.

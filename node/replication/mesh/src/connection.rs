@@ -1,8 +1,8 @@
 //! One authenticated connection: passes received frames to the services, writes what its outbox holds,
 //! measures the round trip, and ends when no bytes come for some time.
 //!
-//! A *service* handles the frames of one [`Channel`]. A *packed* payload is a shorter form of its transactions (see
-//! [`packing`]), which only a peer gets that has said in a ping that it reads it.
+//! A *service* handles the frames of one [`Channel`]. A *packed* payload has its transactions in a shorter form (see
+//! [`packing`]). A peer gets packed payloads only after it has said in a ping that it reads them.
 
 use std::{
     collections::HashMap,
@@ -251,7 +251,8 @@ impl Connection {
         }
     }
 
-    /// Whether the peer's process answers now.
+    /// Whether the peer's process answers now. The request and its answer wait behind queued blocks and batches, so a
+    /// process that runs can miss the deadline on a busy connection.
     pub(super) async fn is_alive(&self) -> bool {
         self.probe(Channel::Blocks, duplicate::ANSWER_WITHIN).await.is_some()
     }

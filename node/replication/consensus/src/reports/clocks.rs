@@ -13,7 +13,7 @@ use cairn_ledger::{ids::Peer, validator_set::ValidatorSet};
 
 use crate::ValidatorIndex;
 
-/// The clock of a peer is ignored this long after its last response.
+/// The clock of a peer counts for this long after its last response, and is then ignored.
 const VALID_FOR: Duration = Duration::from_secs(30);
 
 /// An earlier, more precise reading is preferred for this time. Clocks drift by less than 0.1 ms

@@ -10,8 +10,8 @@ use cairn_ledger::ids::{Height, Peer};
 /// arrive before the votes that it mentions.
 const LOST_REPORTS: u32 = 3;
 
-/// After this number of consecutive missed blocks, a validator shows its operator that it takes no part (`takes_part`
-/// in the node's status). It goes on voting.
+/// After this number of consecutive missed blocks, a validator says in its status and its reports that it does not
+/// vote (`not_voting_because` in the status). That does not stop it from voting.
 const MISSED_BLOCKS: u32 = 3;
 
 /// A block that follows its parent sooner does not count as missed, because the votes of a distant validator arrive too

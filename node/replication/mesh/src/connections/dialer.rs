@@ -68,7 +68,8 @@ impl Dialer {
                 return;
             }
             has_dialled = true;
-            // A process that has won against the one at this address has a connection of its own.
+            // A connection that the peer has opened may serve already: an accepted offer, or that of a process that has
+            // won against another process of the peer.
             if let Some(connection) = connections.get(peer) {
                 connection.closed().await;
             }
@@ -142,7 +143,8 @@ impl Dialer {
         address: Option<String>,
     ) -> Result<Option<Established<ClientStream>>, HandshakeError> {
         let address = address.ok_or(HandshakeError::NoAddress)?;
-        // A lookup cannot be cancelled, so it has no timeout: one at a time is enough for a slow name server.
+        // A lookup cannot be cancelled, so after a timeout the next one would run beside it. This one therefore has no
+        // timeout. The lookup in `offer` is inside the timeout, so there they can overlap if the name server is slow.
         let resolved = resolve(&address).await?;
         with_timeout(async {
             let stream = tokio::select! {
