@@ -41,6 +41,9 @@ pub(super) async fn ask_peers(
                 continue;
             }
             being_asked.insert(peer);
+            // Unlike the request for the quorum's height, this one does not use `ask_voter`. So the answer of a process
+            // whose consensus key was replaced counts with the power of its validator, although that process may lack
+            // signatures that its replacement has seen.
             answers.push(async move {
                 let request = Request::OwnSignature.encode();
                 let answer = mesh.ask(peer, Channel::Blocks, request, ANSWER_WITHIN).await;

@@ -55,8 +55,8 @@ impl BatchId {
 pub struct Limits {
     /// The load of one batch. With up to 64 validators, a block has room for one batch of each.
     pub batch: usize,
-    /// The load of the batches that an origin has sent and not seen in a block. It is at most two blocks, which keep a
-    /// connection with a long round trip busy, and less among more than eight validators.
+    /// The load of the batches that an origin has sent and not seen in a block. With up to eight validators it is two
+    /// blocks, which keep a connection with a long round trip busy. With more validators it is less.
     pub window: usize,
 }
 

@@ -38,7 +38,8 @@ pub(crate) struct BlockContents {
 /// What a voter does while batches of a block are missing, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// Asks the peer that named them. Until then they are probably on their way from their origins.
+    /// Asks the peer whose note names the missing batches. Even this step has a delay, because the batches are probably
+    /// on their way from their origins.
     AskSender,
     AskOthers,
     /// Ends the wait, so that the caller requests the whole body.
@@ -46,7 +47,8 @@ enum Step {
 }
 
 impl Step {
-    /// When the step is due, counted from the arrival of the proposal.
+    /// When the step is due, counted from the arrival of the proposal. `round_trip` is the time within which a quorum
+    /// answers. The steps are more than that apart, so that a request can be answered before the next step.
     fn delay(self, round_trip: Duration) -> Duration {
         match self {
             Self::AskSender => Duration::from_millis(25) + round_trip / 4,

@@ -23,7 +23,8 @@ pub(crate) fn as_proposed<'b, 'h>(
     // erased ones are given the same mark, which replaces an earlier one, before they are compared. Any mark will do.
     let Some((_, common_mark)) = block.marks().next() else { return body };
     let held = held.collect::<Vec<_>>();
-    // The erased form depends on the outcome, so the held transactions are indexed once for each outcome.
+    // The erased form depends on whether the transaction was refused, and on the refusal's number, but on no other part
+    // of the outcome. So the held transactions are indexed once for each number, and once for `None`: committed.
     let mut originals_by_refusal = HashMap::new();
     for index in block.marks().map(|(index, _)| index as usize) {
         let outcome = &block.outcomes[index];

@@ -1,5 +1,5 @@
-//! Gives the batches of peers to the queue of signature checks, ahead of the votes. Origins take turns, so that
-//! an origin that floods delays no other. The batches that a vote waits for come first.
+//! Gives the batches of peers to the queue of signature checks as they arrive, without waiting for a proposal. Origins
+//! take turns, so that an origin that floods delays no other. The batches that a vote waits for come first.
 //!
 //! The *origin* of a batch is the validator that has signed it. The *load* of a batch is the room that it takes in a
 //! block: see [`cairn_consensus::direct::Limits`]. The chain keeps the batches that are in no block yet in its *pool*.
@@ -32,7 +32,8 @@ const SMALL_LOAD: usize = 4 << 10;
 
 type Queue = VecDeque<Weak<SignedBatch>>;
 
-/// The batches that wait for their check, for as long as the pool has them.
+/// The batches that wait for their check. One that gets into a block stays here while the chain keeps it for slow
+/// peers, so it may still be checked. The pool then ignores the result.
 #[derive(Default)]
 struct WaitingBatches {
     /// A vote waits for these batches.

@@ -2,8 +2,10 @@
 //!
 //! A peer acknowledges each batch, and only a window of bytes is in flight. The window grows while
 //! acknowledgements come in time, and shrinks when they are late. So a connection with a long round trip is filled, and
-//! the votes on a narrow one do not wait behind a queue of batches. A batch that gets into a block before a slow peer
-//! has it is never sent to that peer.
+//! the votes on a narrow one do not wait behind a queue of batches.
+//!
+//! The queues hold weak references, so a batch that the chain has dropped is not sent. The chain keeps a batch until
+//! two more blocks follow the one that has it, because a slow peer may still be deciding that block.
 
 use std::{
     collections::{BTreeMap, VecDeque},
