@@ -14,7 +14,8 @@ use crate::requests::{CertifiedHeader, Request, SnapshotRequest, decode_blocks};
 
 const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
 
-/// The number of blocks in a request of a caller that needs many.
+/// The number of blocks in a request of a caller that needs many. An observer takes a request for exactly this number
+/// for that of a repair, and gives it a shorter timeout.
 pub const MANY_BLOCKS: u16 = 256;
 
 /// The timeout of the requests over the mesh that a peer answers quickly. A [`SnapshotRequest::Offer`] is only a few
@@ -77,6 +78,7 @@ pub trait BlockSource: Send + Sync {
     ) -> Option<CertifiedHeader> {
         match self.fetch(peer, Fetch::Header(height)).await {
             // A validator of an earlier version declines the request for a header, and sends only whole blocks.
+            // The reason is not looked at, so the block is also requested after any other decline.
             Err(AskError::Declined { .. }) => {
                 self.blocks(peer, height, 1, set).await.first().map(CertifiedHeader::from_block)
             }

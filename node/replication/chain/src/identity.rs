@@ -20,6 +20,8 @@
 //! It counts as one of the faulty validators that the voting rules tolerate, and a node that sees both signatures keeps
 //! them as evidence.
 //!
+//! A peer that runs the first release does not know the request. It counts as one that has answered and seen nothing.
+//!
 //! *Liars.* A peer proves its answer with the signature itself. A liar can withhold what it has seen, and
 //! cannot keep a validator from signing.
 //!

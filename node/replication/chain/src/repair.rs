@@ -22,8 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const UNCONNECTED_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The number of requests without a response after which the next peer is asked.
 const UNANSWERED_MAX: usize = 3;
-/// The next peer is asked at once if a single request has failed after this long. Only an observer's requests wait so
-/// long; those over the mesh time out earlier.
+/// The next peer is asked at once if a single request has failed after this long. It lies between the timeout of a
+/// request over the mesh (5 seconds) and that of an observer's request (10 seconds).
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 
 /// Stores a peer's copy of a damaged block, or of consecutive absent ones. Their certificates are verified.

@@ -51,7 +51,8 @@ pub enum Request {
     BlocksFrom(Height),
     /// The body of a proposed block.
     Body(BlockId),
-    /// The height of the chain, as far as the peer knows.
+    /// The height that the peer is deciding, or else the highest block that it has stored or precommitted. A peer that
+    /// does not vote declines.
     QuorumHeight,
     /// The report of the peer.
     Report,

@@ -15,8 +15,8 @@ use cairn_store::Store;
 use parking_lot::Mutex;
 
 /// How many of the last blocks are searched for a validator's signature. It bounds the reads for one answer. A
-/// signature in an older certificate is not found. Its height is decided here, so this node casts no vote there that a
-/// second signature could join.
+/// signature in an older certificate is not found, so the asking validator may sign at that height again. This node has
+/// decided that height and votes there no more, so it cannot help a second signature to a quorum.
 const BLOCKS_SEARCHED: u64 = 8;
 
 /// The newest vote or proposal of each validator that has arrived here. They are kept in memory, by one chain. After a
@@ -64,6 +64,8 @@ impl NewestSignatures {
         index_at: &dyn Fn(Height) -> Option<Peer>,
     ) -> Option<Message> {
         let received = self.0.lock().get(&validator).cloned();
+        // Only higher blocks are searched. So a precommit that arrived only in a certificate is missed if an earlier
+        // signature of the same height is in memory.
         let above = received.as_ref().map_or(Height(0), Message::height);
         match find_in_last_blocks(index_at, above, store) {
             Some(precommit) => Some(Message::Vote(precommit)),

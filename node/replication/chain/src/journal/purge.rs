@@ -18,7 +18,8 @@ impl Journal {
         let end = RECORDS_START + self.synced_bytes;
         let stale = usize::try_from(end).ok().and_then(|end| image.get(end..)).unwrap_or_default();
         let Some(last_nonzero) = stale.iter().rposition(|byte| *byte != 0) else { return Ok(()) };
-        // The slot of this height must be durable first: the slot before it attests the stale records.
+        // `sync` leaves the newest slot unsynced. It must be durable before the zeros: the older slot may attest the
+        // stale records, and after a crash they would then count as damaged.
         self.sync_disk()?;
         self.write_zeros(end, last_nonzero as u64 + 1)?;
         self.sync_disk()

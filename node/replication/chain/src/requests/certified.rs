@@ -55,8 +55,9 @@ impl CertifiedHeader {
 }
 
 /// The certified header at a height, or the last one if that is lower; no bytes without blocks. If that block is
-/// pruned, the last recovery before it stands in. A former member gets no header above that of the last recovery: it
-/// only has to learn whether a recovery has abandoned its branch.
+/// pruned and the history has no copy, the last recovery before it stands in; without one, the request fails. A former
+/// member gets no header above that of the last recovery: it only has to learn whether a recovery has abandoned its
+/// branch.
 pub(crate) fn answer(
     store: &dyn Store,
     history: &History,

@@ -20,7 +20,8 @@ pub enum SnapshotRequest {
     ChangeAfter(Height),
     /// As [`SnapshotRequest::ChangeAfter`], but skips the blocks that changed only elections, unless such a block is
     /// the last change. The answer has the elections that were open before the block, behind their length, and then the
-    /// block. It has no bytes if no change follows the height. From protocol 3 on.
+    /// block. The elections are empty unless a skipped block lies between this step and the one before. The answer has
+    /// no bytes if no change follows the height. From protocol 3 on.
     StepAfter(Height),
     /// A chunk of the snapshot after a block; no bytes if it would be too large.
     Chunk(Height, IdRange),
