@@ -73,8 +73,9 @@ pub struct RegisterTerms {
     /// Puts a record under the powers of the current version of its class.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accept: Option<Acceptance>,
-    /// Says that the first output of a TRANSFER pays this payment back. The ledger commits that once, whether the owner
-    /// or the authority signs.
+    /// Says that the first output of a TRANSFER pays this payment back. For one asset, payment, payer, receiver and
+    /// amount the ledger commits that once, whether the owner or the authority signs. The rules do not look at the
+    /// payment itself, so a second reversal of another amount is not refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reverses: Option<TransactionId>,
 }

@@ -14,7 +14,8 @@
 //! | an asset of a class | the number of its first shares, if not 1; for an attestation the key of its class's version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
-//! | a revision, a claim, a freeze, a handover, an acceptance, a reversal | see [`crate::register`] |
+//! | a revision, a claim, a freeze, a handover, an acceptance | see [`crate::register`] |
+//! | a reversal | the transaction that has paid the payment back |
 
 mod classes;
 

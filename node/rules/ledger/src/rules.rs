@@ -238,9 +238,11 @@ impl Checker<'_, '_> {
     /// Checks one transaction. A member of a group is refused, because it is alone.
     ///
     /// First come the checks of BigchainDB, in its order and with its texts, then those that Cairn
-    /// adds. The caller verifies the signatures. Like BigchainDB, the API reports an invalid one only when this check
-    /// passes; a block records it without this check. For elections BigchainDB reports it earlier, and so does this
-    /// function.
+    /// adds.
+    ///
+    /// This function verifies no signature: the caller does. A block records an invalid signature without calling it.
+    /// The API follows BigchainDB, and reports an invalid signature only if this check passes. Elections are the
+    /// exception: if `Parsed::unsigned_input` names an input, this check refuses that before it looks at the proposer.
     pub fn check(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         self.check_committable(view, transaction)?;
         if transaction.group().is_some() {

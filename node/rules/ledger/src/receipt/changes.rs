@@ -3,8 +3,8 @@
 //! A verifier trusts one set of validators at a time, and accepts a header whose signers hold more
 //! than two thirds of it, whichever changes lie between. So from each trusted set a receipt skips to
 //! the last change whose signers are a quorum of that set. No later change has the same signers, or the
-//! receipt would have skipped to it. So there are at most as many steps as sets of signers: 15 among four
-//! keys, however many changes there are. Recoveries add to that number.
+//! receipt would have skipped to it. So no two steps have the same signers. Four keys form 15 sets that are not
+//! empty, so they need at most 15 steps, however many changes there are. Recoveries add to that number.
 //!
 //! A [recovery](crate::recovery) is never skipped. The *record* is the [`Federation`], whose hash a header has. It is
 //! hashed in two parts, the validators and the rest, so that a receipt needs only the hash of the rest.

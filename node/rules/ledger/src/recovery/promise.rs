@@ -108,8 +108,8 @@ impl Promise {
     }
 }
 
-/// The round of a new document, from the latest rounds that the validators report. One that reports
-/// too high a round cannot make it unacceptable to the others.
+/// The round of a new document: the one after the highest that the validators report as their latest. It is at most
+/// [`ROUND_STEP_MAX`] above the lowest report, so a false high report cannot put it too far ahead for the others.
 pub fn next_round(reported: impl Iterator<Item = Option<u32>> + Clone) -> u32 {
     let lowest = reported.clone().min().flatten().unwrap_or(0);
     let after_all = reported.max().flatten().map_or(0, |round| round.saturating_add(1));

@@ -160,6 +160,7 @@ pub enum RegisterRule {
 impl RegisterRule {
     /// The refusal of a field. `why` continues a sentence that begins with the field.
     pub fn at(self, field: impl Display, why: impl Display) -> Refusal {
+        // Unlike in `Rule::at`, the path is not cut: no caller's path has names from the transaction.
         // `Refusal` is released too. Despite its name, `Certified` is its variant for any number and text.
         Refusal::Certified(RecordedRefusal {
             number: self as u16,

@@ -114,7 +114,7 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    /// Checks that an issuer of the version with this key has signed, and that no signer is frozen.
+    /// Checks that an issuer of the version with this key has signed, and from protocol 5 on that no signer is frozen.
     fn check_issuer(
         &mut self,
         view: &View,
@@ -234,6 +234,7 @@ impl Checker<'_, '_> {
             }
         }
         self.check_register_issue(view, transaction, &original)?;
+        // As in a TRANSFER of these shares, the rules on metadata are those of the version that created the asset.
         self.check_metadata(&original, transaction)
     }
 }
