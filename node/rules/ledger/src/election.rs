@@ -149,8 +149,9 @@ fn outputs_match_voters(electorate: &Electorate, election: &Parsed) -> bool {
 /// The check counts the power that has left the election's own outputs, whoever holds it now. Every
 /// vote comes out of these outputs, so the votes stay below two thirds as long as this sum does.
 /// Shares that were delegated, or moved by a TRANSFER, count too: the result is stricter than
-/// necessary, but needs no separate tally. An ordinary asset whose remaining first outputs look
-/// like those of an election is treated as one; a vote on it has no effect in any case.
+/// necessary, but needs no separate tally. An ordinary asset is treated as an election if each
+/// of its [`Electorate::ballots`] is spent, or has the key and the power of a voter of its own. A vote
+/// on such an asset has no effect in any case.
 ///
 /// # Panics
 /// When `view` lacks a row of [`Electorate::ballots`].

@@ -200,7 +200,6 @@ mod tests {
         assert_eq!(reader.finish(), Ok(()));
     }
 
-    /// W3 of the threat table: lengths that exceed the input or the limit.
     #[test]
     fn a_length_beyond_input_or_limit_is_malformed_at_its_offset() {
         let huge = [0xff; 8];

@@ -207,9 +207,9 @@ impl Federation {
         self.set.encode()
     }
 
-    /// The second part: everything else. The protocol follows the fields of protocol 2, unless it is 2.
-    /// The fields of protocol 3 follow once they have a value, so that earlier programs can read the
-    /// block of the upgrade, and say that they are too old.
+    /// The second part: everything else. The fields of protocol 2 come first, and then the number of the
+    /// protocol, which is left out if it is 2. The fields of protocol 3 come last, and only once one of them has a
+    /// value. So earlier programs can read the block of the upgrade, and say that they are too old.
     pub fn encode_rest(&self) -> Vec<u8> {
         let mut writer = Writer::tagged(REST_TAG);
         for ValidatorDetails { address, registered, registrations } in &self.details {
@@ -256,8 +256,8 @@ impl Federation {
     }
 
     /// Refuses a transaction that the block at `height` would commit without its effect, or that a member
-    /// has signed for another chain. This is no rule for blocks: it protects against clients, and not
-    /// against a validator.
+    /// has signed for another chain. Only admission checks this. A faulty validator can still put such a
+    /// transaction into a block, and the block is valid.
     ///
     /// # Errors
     /// Why a validator should not accept it.

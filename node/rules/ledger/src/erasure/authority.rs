@@ -28,8 +28,8 @@ pub struct Request<'a> {
 impl Registry<'_> {
     /// The version of a class whose rule decides whether the transactions of an asset are erased on this ground.
     /// `asset` may also be a *handover* to a custodian, which names a version itself. If the owners of a record have
-    /// accepted a later version, that version decides. It does not decide on retention, because validators record that
-    /// period when they store a block.
+    /// accepted a later version, that version decides. For retention the asset's original version still decides,
+    /// because validators record that period when they store a block.
     pub fn erasing_class(
         &mut self,
         view: &View,

@@ -30,6 +30,7 @@ impl CommittedErasure {
         let Some(Declaration::Erasure(erasure)) = transaction.declaration() else { return None };
         let Header { height, time_ms, .. } = *header;
         let mark = Mark { erasure: transaction.id(), height, time_ms };
+        // A declaration is a CREATE, and so has exactly one input.
         let signers = transaction.signers(0).copied().collect();
         Some(Self { mark, index, signers, erasure: erasure.clone() })
     }

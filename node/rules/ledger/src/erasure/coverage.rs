@@ -209,8 +209,8 @@ fn check_block(header: &Header) -> Result<(), Uncovered> {
     }
 }
 
-/// Refuses the kinds of transactions whose data the rules need. A vote counts without its metadata, and notices can be
-/// stated again.
+/// Refuses the kinds of transactions whose data the rules need. Votes and notices pass: a vote counts without its
+/// metadata, and notices can be stated again.
 fn check_kind(parsed: &Parsed) -> Result<(), Uncovered> {
     match (parsed.declaration(), parsed.operation()) {
         (Some(Declaration::Notices), _) => Ok(()),

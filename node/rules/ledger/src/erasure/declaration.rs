@@ -22,7 +22,8 @@ use crate::{
     },
 };
 
-/// Targets of this size leave room in a transaction for all parts and signers.
+/// The bytes of JSON that [`Erasure::split`] gives the targets of one erasure. The other 20 KiB of a transaction are
+/// room for all parts and signers. The rules do not check this size.
 const TARGETS_BYTES: usize = 44 * 1024;
 
 /// On whose word data is erased.

@@ -1,8 +1,8 @@
 //! The erased form of a transaction: JSON whose last member is `erased`.
 //!
 //! No sender can forge a mark. A transaction with the member `erased` is never committed, but a block may record it as
-//! refused. So the form of a refused copy has two shapes, and each counts only beside a refusal that a transaction of
-//! that shape never gets.
+//! refused. So the form of a refused copy has two shapes, and the recorded refusal says which one counts as erased. A
+//! sender who submits either shape gets a refusal that calls for the other one: see `refused_text`.
 
 use std::sync::Arc;
 
@@ -67,7 +67,7 @@ impl KeptHashes {
                 hash.update(&element.0);
             }
         }
-        // No metadata begins with a zero byte.
+        // No metadata begins with a zero byte, so this byte keeps figures from being taken for metadata.
         if let Some(figures) = self.figures {
             hash.update(&[0]).update(&figures.0);
         }

@@ -1,6 +1,7 @@
 //! Turns the JSON of a schema into nodes. A keyword that would not be enforced is refused, unless it only annotates.
 //!
-//! Blocks of protocol 3 record the kind of the first fault, so its keywords are read first, and in this order.
+//! Blocks of protocol 3 record the kind of the first fault in a schema. So the keywords of that protocol are read
+//! first, and the order in `read_protocol_3_keywords` must not change.
 
 use std::collections::HashMap;
 

@@ -35,7 +35,8 @@ impl CharacterSet {
         Self(ranges)
     }
 
-    /// The steps that [`Self::contains`] takes beyond those of a small set.
+    /// The steps that [`Self::contains`] takes beyond those of a set with one or two ranges. It is a binary search,
+    /// and two halvings count as one step.
     pub(super) fn search_steps(&self) -> usize {
         (self.0.len() + 1).ilog2() as usize / 2
     }
@@ -299,6 +300,7 @@ impl PatternParser<'_> {
             'f' => 12,
             'r' => 13,
             '0' if !self.rest.starts_with(|next: char| next.is_ascii_digit()) => 0,
+            // `\cA` to `\cZ`, in either case, are the control characters 1 to 26.
             'c' if self.rest.starts_with(|next: char| next.is_ascii_alphabetic()) => {
                 u32::from(self.next_character()?) % 32
             }
