@@ -92,7 +92,8 @@ pub struct Audit {
     federation: FederationTip,
     electorate: Electorate,
     tip: Tip,
-    /// The hash includes the past from the first block on, because a later protocol may commit to it.
+    /// The hash of the state. It always includes the past ([`StateHash::with_past`]), although headers commit to that
+    /// only from protocol 4 on: a chain may be upgraded, and its root then covers all blocks from the first one.
     state: StateHash,
     /// The rows of the blocks that [`Audit::check`] has verified.
     rows: View,

@@ -64,7 +64,7 @@ pub(super) const TUNING: Tuning = Tuning {
 
 // No slot may be deleted between the last time at which a writer held the lease and the end of an
 // insert that it trusts without a check. A sum below `slot_age_min` would do with exact clocks. The
-// factor of two is a margin: the writer and the validator that deletes each measure with their own.
+// factor of two is a margin: the writer and the validator that deletes each use their own clock.
 const _: () = assert!(
     TUNING.lease.as_secs() + TUNING.trusted_insert.as_secs() < TUNING.slot_age_min.as_secs() / 2
 );

@@ -37,7 +37,8 @@ impl Tip {
         now_ms.max(self.time_ms.saturating_add(1))
     }
 
-    /// The tip of a chain without blocks.
+    /// The tip of a chain without blocks. Its `state_root` is that of protocols 1 to 3. A chain that begins in a later
+    /// protocol has another root at height 0, because that root also covers the past ([`StateHash::with_past`]).
     pub fn genesis(chain: ChainId) -> Self {
         Self {
             chain,

@@ -129,6 +129,7 @@ fn read_envelope(envelope: Field<'_>) -> Result<Vec<PublicKey>, Refusal> {
     }
     let readers = envelope.required("readers")?.list(READERS_MAX, |slot| {
         slot.only(&["reader", "key", "wrapped"])?;
+        // `key` is no hash, but the reader's X25519 public key, which also has 32 bytes.
         slot.required("key")?.hash::<Hash>()?;
         if hex_size(slot.required("wrapped")?) != Some(WRAPPED_KEY_BYTES) {
             return Err(malformed());

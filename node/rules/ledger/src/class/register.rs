@@ -18,7 +18,7 @@ use crate::{
 pub(super) const REPEATED_MEMBERS: [&str; 4] =
     ["records", "compare", "expires_field", "conserved_field"];
 
-/// The other members that protocol 4 adds.
+/// The other members that protocol 4 adds. `editors` is in neither list, because only protocol 5 adds it.
 pub(super) const OTHER_MEMBERS: [&str; 4] = ["authority", "decimals", "one_share", "custody"];
 
 /// The rules of a register. Each is off unless the class asks for it, and an asset keeps those of its own version.
@@ -263,6 +263,8 @@ impl RegisterRules {
         if has_figures && self.records {
             return Err(field.must_be("without `expires_field` and `conserved_field` in a class of records, whose owners could change them"));
         }
+        // The erased form keeps 32 bytes for each unique value, and 32 for both figures together. So the figures take
+        // the place of one unique field.
         if has_figures && unique.len() == UNIQUE_FIELDS_MAX {
             let count_max = UNIQUE_FIELDS_MAX - 1;
             return Err(field.must_be(format_args!(

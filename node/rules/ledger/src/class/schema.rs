@@ -224,8 +224,8 @@ impl Schema {
         self.nodes.iter().map(Node::reading_steps).sum()
     }
 
-    /// Checks the data or metadata that is called `name`, by the newest protocol. `null` counts as an object without
-    /// members, which the format of transactions does not allow as metadata.
+    /// Checks the data or metadata that is called `name`, by the newest protocol. `null` counts as an empty object,
+    /// because the format of transactions does not allow an empty object as metadata.
     ///
     /// # Errors
     /// The first field that does not fit, and the keyword. The text does not repeat the value.

@@ -16,7 +16,8 @@ pub(super) struct Alternatives {
     /// The alternatives that `by_constant` lacks.
     pub(super) others: Vec<NodeId>,
     /// The alternatives for numbers, whose bounds a decimal string must meet too. Pydantic writes a `Decimal` as a
-    /// number with bounds or a string without any. An alternative that declares the format has its own bounds.
+    /// number with bounds or a string without any. The list is empty if none of them has a keyword for numbers, or if
+    /// any alternative has `"format": "decimal"`: that alternative then states the bounds of the string itself.
     pub(super) of_numbers: Vec<NodeId>,
 }
 

@@ -3,6 +3,9 @@
 //! Blocks record the first keyword that a value breaks, so the order of the keywords and the texts are part of the
 //! protocol. So are the two counts of steps that [`Budget`] keeps: the *former* count decides the verdict before
 //! protocol 5, and the other one from then on. No schema of protocol 3 can exhaust the former count.
+//!
+//! The numbers in the calls of `take` and `take_former` are prices in steps, like those in the module [`steps`].
+//! Changing one can change a verdict.
 
 mod decimals;
 
@@ -115,7 +118,7 @@ struct SchemaCheck<'c> {
     nodes: &'c [Node],
     sealed: &'c [&'c Value<'c>],
     budget: Budget,
-    /// Whether the keywords for numbers apply to any string.
+    /// Whether the keywords for numbers also apply to decimal strings: from protocol 5 on, if the schema declares any.
     bounds_decimals: bool,
     /// The patterns that it has compiled, by their addresses.
     matchers: HashMap<usize, Matcher>,

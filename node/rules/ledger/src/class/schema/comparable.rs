@@ -17,8 +17,8 @@ impl PartialEq for Written {
     }
 }
 
-/// Writes the comparable text of a value. It stops at a text of more than `longest` bytes, so a large value is compared
-/// with small constants at once.
+/// Writes the comparable text of a value. It gives up once the text is certainly longer than `longest` bytes, so
+/// comparing a large value with small constants takes few steps.
 pub(super) fn write(value: &Value<'_>, longest: usize) -> Written {
     let mut writer = BoundedWriter { text: Vec::new(), longest, steps: steps::ALLOCATION };
     let is_whole = writer.write_value(value).is_some();
@@ -82,6 +82,7 @@ impl BoundedWriter {
             }
             Value::Object(members) => {
                 self.write_raw("{")?;
+                // A `Value` keeps its members sorted by name, so their order in the JSON does not matter.
                 for (index, (name, member)) in members.iter().enumerate() {
                     if index > 0 {
                         self.text.push(b',');
