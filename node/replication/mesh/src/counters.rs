@@ -34,7 +34,8 @@ pub struct Counters {
     pub unauthenticated: u64,
     /// Handshakes that failed otherwise: no TLS, a timeout, or a closed connection.
     pub handshakes_failed: u64,
-    /// Hellos with another chain, another version, or an index that is not the key's.
+    /// Hellos with a wrong tag, another chain, another version, or an index that is not the key's. It also counts
+    /// invalid proofs of consensus keys.
     pub hellos_refused: u64,
     /// Connections closed because of a malformed frame.
     pub frames_malformed: u64,
@@ -137,8 +138,8 @@ impl LiveCounters {
         self.warn_limited("PEER_UNAUTHENTICATED", key, &error.to_string());
     }
 
-    /// Logs a warning, or a debug line when the same one was logged within a minute. `code` is stable; `subject`
-    /// is a validator, an address or a key.
+    /// Logs a warning, or a debug line if the current period has the same warning already, or has too many. `code` is
+    /// stable; `subject` is a validator, an address or a key.
     pub(super) fn warn_limited(&self, code: &'static str, subject: &str, why: &str) {
         if self.record_warning(code, subject) {
             tracing::warn!(target: LOG_TARGET, code, subject, why, "an error in the mesh");

@@ -128,8 +128,9 @@ impl Frame {
     }
 }
 
-/// Reads the first frame of a stream. `None` if the stream ends before, the frame is malformed, or
-/// `max_bytes` do not complete it.
+/// Reads the first frame of a stream, and drops any bytes that arrived behind it. `None` if the stream ends before, the
+/// frame is malformed, or it is still incomplete once `max_bytes` have arrived. The limit is checked between reads, so
+/// a frame may exceed it by the bytes of one read.
 pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), max_bytes: usize) -> Option<Frame> {
     let mut arrived = BytesMut::new();
     while arrived.len() < max_bytes && stream.read_buf(&mut arrived).await.ok()? > 0 {

@@ -103,8 +103,8 @@ pub(super) async fn exchange(
     if remote.chain != own.chain {
         return Err(HelloError::Chain { remote: remote.chain, local: own.chain });
     }
-    // The claimed index is compared only if both sides take the validators to be fixed. A peer that catches up from the
-    // genesis names the index that it had there, which may have changed since.
+    // A guest sends `ANY_INDEX`, and so does every validator of a chain whose validators can change. On such a chain
+    // the two sides may know different validators, and so give one key different indexes.
     let has_fixed_indexes = own.index != ANY_INDEX && remote.index != ANY_INDEX;
     if has_fixed_indexes && remote.index != proven {
         return Err(HelloError::Index { claimed: remote.index, proven });

@@ -1,8 +1,9 @@
 //! An inquiry: one request for certified data, on a short connection of its own.
 //!
-//! It serves a process that gets no connection: another process of its validator has that, or it does
-//! not know the member keys of today's validators yet. The asking side accepts any key, so it must verify
-//! the answer. The answering side accepts members only, and its connections stay as they are.
+//! It serves a process that gets no lasting connection, either because another process of the same validator holds
+//! that connection, or because the process does not know the member keys of today's validators yet. The asking side
+//! accepts any key, so it must verify the answer. The answering side accepts only members and former members, and its
+//! lasting connections stay as they are.
 //!
 //! Both sides negotiate `tls::INQUIRY` and exchange hellos. One frame follows in each direction.
 
@@ -29,7 +30,7 @@ pub const FORMER_MEMBER: Peer = Peer::MAX;
 /// How long the answering side keeps the connection.
 const SERVED_WITHIN: Duration = Duration::from_secs(30);
 
-/// Bytes of a request's frame are below this.
+/// The answering side gives up on a request that is still incomplete once this many bytes have arrived.
 const REQUEST_BYTES_MAX: usize = 1024;
 
 /// The unverified answer to an inquiry, and the key of the process that gave it.

@@ -20,10 +20,10 @@ struct Bounds {
     bytes: usize,
 }
 
-/// For votes and the log: hundreds of rounds, or dozens of batches.
+/// For votes and the log: hundreds of rounds, or about thirty of the log's largest batches.
 const URGENT: Bounds = Bounds { frames: 8192, bytes: 32 << 20 };
 
-/// For blocks: a few of the largest.
+/// For the other channels, such as blocks and the batches of the direct path: a few of the largest blocks.
 const BULK: Bounds = Bounds { frames: 1024, bytes: 32 << 20 };
 
 // Each queue takes at least two of the largest frames.

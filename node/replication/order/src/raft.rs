@@ -160,7 +160,7 @@ pub struct Raft {
 }
 
 /// Checks the log of a member that does not run. A log that cannot be read is renamed, so that
-/// the next start fetches it from the other members. Returns what was done.
+/// the next start fetches it from the other members. Returns what was wrong, also for a log that is gone.
 ///
 /// # Errors
 /// When the directory cannot be read or renamed.

@@ -19,7 +19,7 @@ use crate::{
     key_proof::Session,
 };
 
-/// How long connecting may take, from TCP to the peer's hello.
+/// How long connecting may take, from TCP to the peer's hello and its proof of a consensus key.
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(5);
 
 /// A stream whose handshake is finished.

@@ -233,8 +233,9 @@ fn prepare_log(
     Ok(())
 }
 
-/// Purges a log that ends before its pointer, but in a later term. A crash during the pointer's installation leaves
-/// it, and the leader's next entry would not continue it. openraft purges such a log only if its term is not later.
+/// Purges a log whose last entry has a lower index than the pointer, but a later term. A crash during the pointer's
+/// installation can leave such a log, and the leader's next entry would not continue it. If the term is not later,
+/// openraft does this purge itself.
 fn complete_purge(log: &RaftLog, pointer: Option<LogId>) -> io::Result<()> {
     let (Some(last), Some(pointer)) = (log.last(), pointer) else { return Ok(()) };
     if last.index < pointer.index && last.leader_id > pointer.leader_id {

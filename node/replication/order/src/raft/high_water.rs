@@ -1,8 +1,9 @@
 //! Stores the newest entry and the newest vote of a log in a small file beside its directory. The
 //! directory must still have them at the next start.
 //!
-//! The file is written after the log is synced, and is never synced itself. So it is exact after
-//! the process was killed. After a power loss it may be older than the log, but never newer.
+//! The file is written after the log is synced, and is never synced itself. So it lacks at most the last write after
+//! the process was killed, and may lack more after a power loss. If it has missed a truncation, it names an entry that
+//! the log has removed on purpose, and the next start counts that entry as lost.
 //!
 //! This file is the *record* of [`super::recovery`], which decides what a member may do after a loss.
 
