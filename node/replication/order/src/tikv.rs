@@ -26,8 +26,9 @@
 //! for no block and for no other validator. Its reader begins at the end, damaged slots are skipped, and the writer
 //! deletes what it has read itself.
 //!
-//! TiKV is trusted to keep what it acknowledged; its administrator is not trusted. Changed slots
-//! are detected and reported by key, and blocks are decided by votes in any case.
+//! TiKV is trusted to keep what it acknowledged; its administrator is not trusted. A damaged slot is detected by its
+//! checksum, and reported by key. Slots are not signed, so a slot that was rewritten with a correct checksum passes.
+//! Blocks are decided by votes in any case.
 //!
 //! # What one liar gains
 //!

@@ -32,12 +32,12 @@ use super::{
     },
 };
 
-/// Maximum number of entries in one message. openraft's own limit is lower.
+/// Maximum number of entries in one message. openraft itself sends at most 300, its default `max_payload_entries`.
 const ENTRIES_MAX: usize = 1024;
 /// The pause after a failed request to a peer.
 const BACKOFF: Duration = Duration::from_millis(100);
 /// After this many failures in a row the pause is longer. The peer may be configured with another `order` and never
-/// answer, and each request carries all the entries that it lacks.
+/// answer, and each request may carry a whole message of entries that it lacks.
 const QUICK_RETRIES: usize = 200;
 const LONG_BACKOFF: Duration = Duration::from_secs(1);
 

@@ -25,8 +25,8 @@
 //!
 //! A vote is lost like an entry. Any `n - m + 1` others include a member that took part in each election
 //! that this member took part in, so their newest vote is at least as new as the lost one. The
-//! member adopts it before it votes. A member without a record, which would name its vote, also adopts it before it
-//! follows a leader.
+//! member adopts it before it votes. The record names the member's own vote, so only a member without a record must
+//! also adopt it before it follows a leader.
 //!
 //! After [`WAIT_FOR_ALL`], no member waits for more members than the chain itself needs: `n - m + 1` others and this
 //! member are at most the quorum of a federation with equal voting power. With unequal power fewer may be enough
@@ -38,6 +38,9 @@
 //!
 //! Another member may lose entries after it has answered. So the requests are repeated until the
 //! log is complete, and all answers are collected again when a log has become shorter.
+//!
+//! From protocol 3 on, no block needs the entries of the log. A member then counts as having its record, and `restart`
+//! ends the recovery once [`WAIT_FOR_ALL`] has passed and the member may vote, even if entries are still missing.
 
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
@@ -85,9 +88,9 @@ pub struct Recovery<E> {
 }
 
 impl<E: Copy + Ord> Recovery<E> {
-    /// The state at the start of one of `members`. `has_record` is whether the member has its own
-    /// record, and `newest_had` the newest entry in that record. It may be `None` if the log still has that entry,
-    /// because Raft itself then compares candidates with it.
+    /// The state at the start of one of `members`. `has_record` is whether the member has its own record, or needs
+    /// none, as at its first start. `newest_had` is the newest entry that the member knows it had. It may be `None` if
+    /// the log still has that entry, because Raft itself then compares candidates with it.
     pub fn new(members: u16, has_record: bool, newest_had: Option<E>) -> Self {
         let members = usize::from(members);
         Self {

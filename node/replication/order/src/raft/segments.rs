@@ -5,7 +5,10 @@
 //! The checksum of a record is seeded with the chain and the number of the segment, so that remains
 //! of an earlier use of the file are never read as new records. Each record also holds the offset
 //! up to which its segment was synced when the record was written. An invalid record before that
-//! offset is damage; an invalid record after it is a torn write, which was never acknowledged.
+//! offset is damage; an invalid record after it counts as a torn write, which was never acknowledged.
+//!
+//! No later record shows that the last write was synced, so damage to that write looks like a torn write too.
+//! [`super::directory`] finds such a loss, by comparing the log with the file of [`super::high_water`].
 
 use std::{
     fs::{File, OpenOptions},
@@ -179,8 +182,8 @@ impl Segment {
         Some(SegmentRecord { id: log_id(term, node, index), kind, offset, synced, payload })
     }
 
-    /// Reads the record with a payload of `length` bytes from the disk; `None` if it is missing or damaged. The field
-    /// `offset` of the result is 0.
+    /// Reads the record with a payload of `length` bytes from the disk; `None` if the bytes there are no intact
+    /// record. A file that is too short is an error. The field `offset` of the result is 0.
     pub(crate) fn read(&self, offset: usize, length: usize) -> io::Result<Option<SegmentRecord>> {
         let mut bytes = vec![0; RECORD_HEADER_BYTES + length];
         self.file.read_exact_at(&mut bytes, offset as u64)?;

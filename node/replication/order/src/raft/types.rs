@@ -54,8 +54,8 @@ impl<'de> serde::Deserialize<'de> for EncodedBatch {
     }
 }
 
-/// The data of a snapshot, which is empty. Its metadata contains the last position that is in
-/// blocks.
+/// The data of a snapshot, which is empty. Its metadata names the entry after which the log goes on; see
+/// [`super::machine`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SnapshotPointer;
 

@@ -266,8 +266,8 @@ impl Follower<'_> {
             let pairs = keys.scan(from, slot::key(NUMBER_MAX), SLOTS_PER_READ).await?;
             let is_last_page = pairs.len() < SLOTS_PER_READ as usize;
             if pairs.is_empty() && self.blocks_beyond_log.is_none() {
-                // If an alarm was about a damaged next slot, that slot has been deleted. The alarm about a log that
-                // ends before the blocks stays until a slot is added.
+                // The next key has no value, so an alarm about a damaged slot there is out of date. The alarm about a
+                // log that ends before the blocks stays until a slot is added.
                 view.clear_alarm();
             }
             for (key, value) in pairs {
