@@ -114,7 +114,8 @@ impl Upgrade {
         }
     }
 
-    /// The signed transaction. `height` gives a later attempt another id.
+    /// Builds and signs the transaction. `height` goes into its metadata, so that a later attempt has another id.
+    /// Unlike an approval, it need not be an attestation: the rules let a member make this CREATE without a class.
     pub fn transaction(&self, height: Height, member: &dyn Sign) -> Vec<u8> {
         let data = serde_json::to_string(self).expect("these fields always serialise");
         sign_statement(&data, &format!(r#"{{"height":{height}}}"#), member)

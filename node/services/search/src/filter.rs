@@ -51,15 +51,15 @@ use crate::{Collection, order::KEY_BYTES_MAX};
 
 /// Maximum length of a filter, in bytes.
 pub const FILTER_BYTES_MAX: usize = 4096;
-/// Maximum number of comparisons. Each may require a scan of an index column.
+/// Maximum number of comparisons, where `exists` counts as one too. Each may require a scan of an index column.
 pub const COMPARISONS_MAX: usize = 32;
 /// Maximum nesting of `not` and `(`.
 pub const NESTING_MAX: usize = 16;
 /// Maximum length of strings for `<`, `<=`, `>`, `>=` and `^=`, in bytes.
 pub const ORDER_BYTES_MAX: usize = 200;
 
-// The index shortens long strings. The part that is cut off must not decide a comparison. A character has up to four
-// bytes.
+// The index cuts long strings between two characters, and a character has up to four bytes. With this margin, a cut
+// string is still longer than any literal of a range or of `^=`, so the part that is cut off never decides those.
 const _: () = assert!(ORDER_BYTES_MAX + 4 <= KEY_BYTES_MAX);
 
 /// A parsed filter.

@@ -216,7 +216,8 @@ fn check_content(
     if let Some(data) = free_form::asset_data(value) {
         parsed.may_govern = data.get("consensus_key").is_some() || data.get("consents").is_some();
     }
-    // Only protocol 1 restricts `language`. `protocol` is never below 3, so `refusal_in_protocol_1` refuses it later.
+    // Only protocol 1 restricts `language`, so a fault is only noted here. On a chain of that protocol, the rules see
+    // the flag and get the refusal from `refusal_in_protocol_1`.
     parsed.needs_protocol_2 = free_form::check_languages(value).is_err();
     if let Some(member) = reserved_member {
         parsed.is_salted = reserved::has_salt(member)?;

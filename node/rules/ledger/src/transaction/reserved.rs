@@ -65,8 +65,8 @@ pub(crate) struct Reserved {
     pub(crate) class_keys: Option<ClassKeys>,
     /// The keys of its unique values, in the order of the fields. An absent one has a key of zeros.
     pub(crate) unique_keys: Vec<OutputReference>,
-    /// The canonical `asset.data` of a CREATE with a class, which the rules check against that class, or of a
-    /// declaration of limited size, which the registry may keep. Empty otherwise.
+    /// The canonical `asset.data`, in two cases. In a CREATE with a class, the rules check it against that class. In a
+    /// declaration of limited size, the registry may keep it. In other transactions it is empty.
     pub(crate) data: Vec<u8>,
     pub(crate) entries: Vec<Entry>,
     pub(super) notices: Vec<Notice>,

@@ -1,7 +1,7 @@
 //! Reads committed transactions, whose data may be erased.
 //!
-//! An erasure replaces the free-form data of a transaction in the store by hashes. This [`ErasedForm`] no longer has
-//! the hash that is its id, so the usual parser refuses it, and `parse_erased` reads it.
+//! An erasure replaces the free-form data of a transaction in the store by hashes. The id is not the hash of this
+//! [`ErasedForm`], so the usual parser refuses it, and `parse_erased` reads it.
 //!
 //! The lenient rules apply, because a store may have transactions that were imported from BigchainDB. Only the replay
 //! of a block reads an erased form by the strict rules, as it reads all other transactions of that block.

@@ -131,7 +131,7 @@ fn lists_signers_as_owners(transaction: &Parsed) -> bool {
 
 /// The key in the registry that a reversal takes; `None` in other transactions. A *reversal* pays an earlier payment
 /// back, which can be done once. The key covers who pays how much to whom, so only a true repayment can use it up.
-/// The rules never look at the payment itself: its id only tells reversals apart.
+/// The repayment is the first output. The rules never look at the payment itself: its id only tells reversals apart.
 pub(super) fn reversal_key(
     register_terms: &RegisterTerms,
     transaction: &Parsed,
