@@ -120,7 +120,8 @@ pub fn all_hold(claims: &[Claim<'_>]) -> Vec<bool> {
 }
 
 /// Whether a random linear combination of the equations holds. If all are valid, it always does; if
-/// one is not, it does with a probability below 2⁻¹²⁴.
+/// one is not, it does with a probability of about 2⁻¹²⁸: the coefficient of that equation has 128 bits, and at most
+/// one of its values makes the sum hold.
 fn batch_holds(equations: &[(usize, Equation)]) -> bool {
     let terms = combination(equations);
     // `cairn_simd` gives no answer on a processor without the instructions that it needs.

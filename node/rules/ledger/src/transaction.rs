@@ -244,8 +244,9 @@ impl Parsed {
     pub fn mark(&self) -> Option<Mark> {
         mark_of(&self.bytes, &Outcome::Committed)
     }
-    /// The first protocol that certainly accepts its syntax. If it contains a class, that is protocol 5, which extends
-    /// the syntax of classes. An earlier protocol may accept the class too, but only its own parser can tell.
+    /// The first protocol that certainly accepts its syntax. If it contains the definition of a class, that is
+    /// protocol 5, which extends the syntax of classes. An earlier protocol may accept the class too, but only its own
+    /// parser can tell.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
             Some(reserved) => reserved.earliest_protocol(),

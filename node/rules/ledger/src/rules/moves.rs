@@ -179,7 +179,8 @@ impl Checker<'_, '_> {
             return Err(Rule::MoveAsset.at(ARRIVAL, why));
         }
         // A voucher from a shard is exempt from the policy. The shard has the same policy, so its assets without a
-        // class are older than the policy.
+        // class are older than the policy. For a voucher from another ledger, any class at its home satisfies the
+        // policy, although the voucher has no class here.
         if is_first
             && !link.shard
             && record.class.is_none()
@@ -217,8 +218,8 @@ impl Checker<'_, '_> {
             self.check_proven(view, &link, payout, REFUND)?;
         }
         self.check_tallies(view, refund, REFUND)?;
-        // The shares of a counted move count as away from its lock on. A dishonest ledger could send them home and also
-        // report the move as expired, so that they would be paid out twice.
+        // A move is *counted* if its lock has a tally. Its shares are then in the balance before they arrive. So a
+        // dishonest ledger could send them home and also report the move as expired, and they would be paid out twice.
         if record.counted {
             self.check_balance(view, record, REFUND)?;
         }

@@ -82,8 +82,8 @@ impl Checker<'_, '_> {
     }
 
     /// Checks the version that a revision names. Returns the latest version that applies to the revision, which from
-    /// protocol 5 on is the current one. Owners may keep the accepted version, because a schema that nothing fits would
-    /// be a power over their records.
+    /// protocol 5 on is the current one. Owners may go on naming the accepted version. Otherwise a new version with a
+    /// schema that no document fits would keep them from revising their records.
     fn current_for_revision(
         &mut self,
         view: &View,

@@ -166,7 +166,8 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    /// Whether the sender of escrows takes them back, and does nothing else.
+    /// Whether the sender of escrows takes them back, and does nothing else. `check_escrow` has already checked that
+    /// their deadlines have passed.
     fn is_escrow_refund(&mut self, view: &View, transaction: &Parsed, rows: &[&OutputRow]) -> bool {
         let sender = transaction.inputs()[0].fulfils;
         let only_pays_sender = transaction.withdrawn().is_none()
