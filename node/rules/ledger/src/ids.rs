@@ -113,8 +113,8 @@ pub const KEY_CHARACTERS_MIN: usize = 43;
 
 impl PublicKey {
     /// Whether transactions can contain this key. BigchainDB's schema rejects keys of fewer than 43
-    /// characters, which is the case for one key in half a million, because it begins with several
-    /// zero bytes. Key generators must discard such keys.
+    /// characters, which is the case for one key in half a million. Such a key begins with at least
+    /// 15 zero bits. Key generators must discard such keys.
     pub fn fits_transactions(&self) -> bool {
         self.to_string().len() >= KEY_CHARACTERS_MIN
     }

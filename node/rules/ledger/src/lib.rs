@@ -43,7 +43,8 @@
 //     verifies it. `trust`: the recoveries and the checkpoint that a person has confirmed.
 // 14. `erasure`: how data leaves a block that still verifies.
 // 15. `audit`: verifies a whole ledger, from the first block to the last.
-// 16. `link`: how shares move to another ledger. `motion`: how members close a class, replace its authority or freeze a link.
+// 16. `link`: how shares move to another ledger. `motion`: how members close a class, replace its authority
+//     or freeze a link.
 // 17. `register`: records, their editors, the authority of a class, and custodians.
 // 18. `work`: what bounds the time that a block takes.
 

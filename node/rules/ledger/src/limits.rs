@@ -77,6 +77,11 @@ pub const ERASURE_TARGETS_MAX: usize = 512;
 pub const ERASURE_PARTS_MAX: usize = 64;
 
 /// Maximum number of bytes by which an erased form is longer than its transaction.
+///
+/// It has room for the member `erased` with the longest mark and `data_hash` (228 bytes), `body_hash` (79),
+/// `member_hash` (81) and [`UNIQUE_FIELDS_MAX`] unique values (547), which is 935 bytes. That sum leaves out `figures`
+/// and `notices`, of 77 bytes each, and also the data that the erasure removes. For a committed transaction only tests
+/// check the limit: `erased_form` does not.
 #[doc(hidden)]
 pub const ERASED_EXCESS_MAX: usize = 960;
 
@@ -150,8 +155,9 @@ const _: () = assert!(TRANSACTION_BYTES_MAX + 64 <= BATCH_BYTES_MAX);
 // A block consists of whole batches, so it must have space for at least one.
 const _: () = assert!(BATCH_TRANSACTIONS_MAX <= BLOCK_TRANSACTIONS_MAX);
 const _: () = assert!(BATCH_BYTES_MAX <= BLOCK_BYTES_MAX);
-// The erased form of a refused copy is at most 320 bytes longer than the copy: it has 384 bytes if it repeats the ids
-// that the copy has claimed, of 64 digits each. So the text of its refusal fits into the excess too.
+// The next assertion has no term for the texts of refusals, so each must fit into the excess that its transaction
+// leaves unused. The erased form of a refused copy is at most 320 bytes longer than the copy: it has at most 384 bytes,
+// and more than 320 only if it repeats ids of 64 digits that the copy has too.
 const _: () = assert!(320 + REFUSAL_BYTES_MAX <= ERASED_EXCESS_MAX);
 // A full block fits into one message. The numbers are generous bounds in bytes: for the length and the outcome of a
 // transaction, for a signature in the certificate, and for the header.

@@ -186,6 +186,8 @@ fn lineage(header: &Header) -> Option<Lineage> {
     header.federation.as_ref()?.lineage
 }
 
+/// Accepts the name of a class, which may contain `_`, or a DNS label, which may begin with a digit. The refusal does
+/// not mention `_`.
 fn read_name(field: Field<'_>) -> Result<String, Refusal> {
     let name = field.text()?;
     if !class::is_name(&name) && !is_dns_label(&name) {

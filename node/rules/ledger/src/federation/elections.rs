@@ -53,7 +53,7 @@ impl Federation {
     /// The first block in which a proposal of this member opens an election.
     pub fn proposes_from(&self, member: &PublicKey) -> Height {
         let restored = self.proposals_restored.get(member).map_or(0, |height| height.0);
-        // Each used proposal delays `restored` by `PROPOSAL_BLOCKS`. The member may propose when it lacks all but one.
+        // Each used proposal delays `restored` by `PROPOSAL_BLOCKS`. The member may propose while it has one left.
         Height(restored.saturating_sub((PROPOSALS_AT_ONCE - 1) * PROPOSAL_BLOCKS))
     }
 
@@ -173,6 +173,7 @@ impl Federation {
         let id = vote.asset();
         // A vote that is committed after its election has ended changes nothing.
         let index = self.elections.iter().position(|election| election.id == id)?;
+        // The key of an election has the bytes of its id.
         let yes = Condition::Ed25519(PublicKey(id.0));
         let outputs = vote.outputs().iter().filter(|output| output.condition == yes);
         // The votes of an election are at most the total power, so this cannot overflow.

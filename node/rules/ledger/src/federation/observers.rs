@@ -161,7 +161,7 @@ impl Federation {
         let Some(signer) = self.signer(transaction) else { return Ok(()) };
         let restored =
             self.enrolments.last.get(&signer.member_key).map_or(0, |last| last.restored.0);
-        // Each used enrolment delays `restored` by `ADMISSION_BLOCKS`. The member may enrol when it lacks all but one.
+        // Each used enrolment delays `restored` by `ADMISSION_BLOCKS`. The member may enrol while it has one left.
         let from = restored.saturating_sub((ADMISSIONS_AT_ONCE - 1) * ADMISSION_BLOCKS);
         if height.0 < from {
             let why = format_args!("exceeds this member's rate of admissions until block {from}");

@@ -149,6 +149,7 @@ impl<'a> Parser<'a> {
         read: fn(&mut Self) -> Result<Value<'a>, ParseFault>,
     ) -> Result<Value<'a>, ParseFault> {
         if self.depth == self.depth_max {
+            // The text names `JSON_DEPTH_MAX`, even if the caller has given another `depth_max`.
             return self.fail("values may be nested 64 deep");
         }
         self.depth += 1;
@@ -396,8 +397,8 @@ pub fn plain_bytes(bytes: &[u8]) -> usize {
         let word = u64::from_le_bytes(chunk.try_into().expect("the chunk has eight bytes"));
         let quote = word ^ (ONES * u64::from(b'"'));
         let backslash = word ^ (ONES * u64::from(b'\\'));
-        // The high bit of a byte is set where the byte is zero, or below 0x20. A borrow may also
-        // set it in later bytes, so only the first match counts.
+        // The high bit of a byte is set where `quote` or `backslash` has a zero byte, or `word` has one below 0x20.
+        // A borrow may also set it in later bytes, so only the first match counts.
         let special = (quote.wrapping_sub(ONES) & !quote)
             | (backslash.wrapping_sub(ONES) & !backslash)
             | (word.wrapping_sub(ONES * 0x20) & !word);

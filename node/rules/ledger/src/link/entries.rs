@@ -79,7 +79,8 @@ pub(crate) fn proven_key(delivery: TransactionId, move_id: Hash) -> OutputRefere
     hashed(&[b"cairn/proven/1", &delivery.0, &move_id.0])
 }
 
-/// The key of a block that has frozen a link. It cannot do so again after an election.
+/// The key of a recovery that has frozen a link, so that it cannot do so again once an election has reopened the link.
+/// A fork gets no such entry.
 pub(crate) fn frozen_by_key(block: BlockId) -> OutputReference {
     hashed(&[b"cairn/frozen-by/1", &block.0])
 }
@@ -94,8 +95,8 @@ fn index_key(index: u32) -> OutputReference {
 
 #[doc(hidden)]
 impl Link {
-    /// The key whose value is its declaration. A closed link has that of the number 0, so that the other ledger
-    /// cannot void the votes for it by changing its validators.
+    /// The key whose value is its declaration. A closed link has the key of version 0, so that its own `number` may
+    /// be outdated. Otherwise the other ledger could void the votes for closing by changing its validators.
     pub fn key(&self) -> OutputReference {
         link_key(self.chain, if self.state == LinkState::Closed { 0 } else { self.number })
     }
