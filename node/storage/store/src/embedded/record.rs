@@ -30,7 +30,9 @@ const MARK: [u8; 4] = *b"CRNs";
 const MAGIC: [u8; 4] = *b"CRNb";
 /// The size of [`MAGIC`], the length and the height together.
 const HEADER_BYTES: usize = 16;
-/// A mark with at most so many wrong bits is a damaged mark. With more, it is other data.
+/// A mark with at most so many wrong bits is a damaged mark. With more, it is other data. The difference matters only
+/// for the first sector after the last record: the scan keeps a damaged one, but may wipe other data as the rest of an
+/// interrupted write.
 const FLIPPED_BITS_MAX: u32 = 2;
 /// So many sectors are as much work as one item of the [`pool`].
 const SECTORS_PER_ITEM: usize = 4;

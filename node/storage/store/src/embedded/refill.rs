@@ -24,7 +24,7 @@ use crate::{
     index::Progress, packed_block,
 };
 
-/// Why no block was written.
+/// Why a refill has failed. If it failed after the checks, while it was writing, some blocks may be written already.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RefillError {
     #[error("the backup does not replace the lost blocks: {0}")]

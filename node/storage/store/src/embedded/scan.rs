@@ -69,8 +69,9 @@ struct ScanState<'a> {
     last: Option<LastRecord>,
     /// The first place without a record where one was expected.
     unreadable: Option<StoreError>,
-    /// No record of this log can have a greater height, because each block after the committed ones takes at least a
-    /// sector.
+    /// A record with a greater height is ignored, because each block after the committed ones takes at least a sector.
+    /// The blocks that a snapshot has skipped take none. So if the snapshot's block is not known to be committed, real
+    /// records can exceed this limit, and are ignored too.
     height_max: u64,
     /// Missing blocks up to this height are no damage.
     absent_to: Height,

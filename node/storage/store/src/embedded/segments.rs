@@ -169,12 +169,12 @@ impl Tail {
 }
 
 impl Log {
-    /// Opens the log, and removes an incomplete last record. Also returns the blocks that are
-    /// missing because their part of the files is lost.
+    /// Opens the log, and removes an incomplete last record. Also returns the kept blocks that are missing: their part
+    /// of the files is lost, they were given up as damaged, or they were never fetched.
     ///
     /// # Errors
-    /// [`StoreError::Corrupt`] when a committed block is missing or the last one is damaged, unless
-    /// damaged blocks are fetched. No segment is changed in that case.
+    /// [`StoreError::Corrupt`] when a committed block after `known.absent_to` is missing or the last one is damaged,
+    /// unless damaged blocks are fetched. No segment is changed in that case.
     pub(super) fn open(
         directory: &Path,
         chain: &ChainId,
@@ -310,8 +310,8 @@ impl Log {
 
     fn change_place(&self, height: Height, span: Span) {
         self.places.write().change(height, span);
-        // The block's old record is a leftover now. If it was the last in its segment, the records in use may end at an
-        // offset in `zeros_from` again, which would hide it.
+        // The block's old record is a leftover now. If it was the last in its segment, the records in use now end
+        // earlier. Should `zeros_from` have that very offset, `has_leftovers` would take the old record for zeros.
         self.zeros_from.lock().clear();
     }
 

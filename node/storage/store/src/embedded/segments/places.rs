@@ -108,8 +108,8 @@ pub(super) struct Checkpoint {
     pub(super) height: Height,
     /// The entries up to here may be outdated, because compaction does not update those of pruned blocks.
     pub(super) pruned_to: Height,
-    /// The last block without a record; 0 if there is none. Unless it is pruned, a start reads the entries of all kept
-    /// blocks, to list the missing ones.
+    /// The last block that was without a record, even if it is repaired by now; 0 if there is none. Unless it is
+    /// pruned, a start reads the entries of all kept blocks, to list the missing ones.
     pub(super) last_gap: Height,
     /// The [`digest`] of the segments up to `segment`. If the files have another one, entries may be outdated.
     pub(super) digest: u64,
@@ -163,7 +163,7 @@ pub(in crate::embedded) struct Places {
     /// Whether the entry of an earlier block was replaced since the checkpoint.
     has_moved: bool,
     pruned_to: Height,
-    /// The last block without a record.
+    /// No kept block after this one is known to lack its record. A repair does not lower it; the next start does.
     pub(super) last_gap: Height,
     /// The fingerprint of each segment as the entries describe it. A fingerprint changes when the file is cut or
     /// compacted.
