@@ -394,8 +394,8 @@ impl StoreReader for TikvStore {
 }
 
 impl StoreWriter for TikvStore {
-    /// The index saves this hash at once, but a start of this store takes the hash from the tip in TiKV. That tip gets
-    /// the past only with the next commit. So after a restart before that commit, the past is computed again.
+    /// The new hash survives a restart only after the next commit, which writes it into the tip in TiKV. A start takes
+    /// the hash from that tip and not from the index, so after an earlier restart the past is computed again.
     fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
         self.index.set_past(state)
     }
@@ -480,12 +480,12 @@ impl Maintenance for TikvStore {
         self.prune_blocks(to)
     }
 
-    /// Nothing more is prunable while TiKV is unreachable.
+    /// Nothing more is prunable if a size that is not in memory cannot be read, as while TiKV is unreachable.
     fn prune_height_for(&self, bytes: u64) -> Height {
         self.newest_blocks_within(bytes).map_or_else(|_| self.pruned_to(), |newest| newest.after)
     }
 
-    /// 0 while TiKV is unreachable.
+    /// 0 if a size that is not in memory cannot be read, as while TiKV is unreachable.
     fn block_bytes(&self) -> u64 {
         self.newest_blocks_within(u64::MAX).map_or(0, |newest| newest.bytes)
     }

@@ -44,6 +44,7 @@ impl TikvStore {
             // Without this, a start would look for the blocks before the snapshot, and reject the new tip.
             self.tikv.raise_watermark(Watermark { height, block: stored.tip.block })
         })?;
+        // The draft is finished first, so that a start which finds the new tip also finds the index for it.
         draft.finish()?;
         self.signals.retry(|| self.committer.move_tip(&mut commits, &stored, Vec::new()))?;
         self.index.take_draft(&last.header, stored.state)?;

@@ -28,7 +28,7 @@ use crate::{
     files::{corrupt, exists, io_error, replace_secret, sync_directory},
 };
 
-/// The maximum number of nodes in `tikv.keys` that are smaller than a part. They take 172 kB.
+/// The maximum number of nodes in `tikv.keys` that are smaller than a part. At 42 bytes each, they take 172 kB.
 const SMALL_NODES_MAX: usize = if cfg!(test) { 16 } else { 4096 };
 
 /// The last resort when a file on the volume cannot be rebuilt.
@@ -176,8 +176,8 @@ impl Keyring {
 
     /// Reads the files, and completes a change that has written only some of them.
     fn recover(&self) -> Result<(), StoreError> {
-        // The last change may have replaced `tikv.keys` without syncing the directory. The file must be durable before
-        // the versions of blocks that its earlier keys have encrypted are deleted.
+        // The last change may have replaced `tikv.keys` without syncing the directory. The new file must be durable
+        // before old versions of blocks are deleted, or a crash could bring back keys that name deleted versions.
         if let Some(directory) = self.path.parent() {
             sync_directory(directory)?;
         }

@@ -54,6 +54,7 @@ impl TikvStore {
         for &height in heights {
             if self.absent_heights().contains(&height) {
                 // A block from before the snapshot that no peer has supplied yet has nothing here to erase.
+                // Like a pruned block, it is not deleted from earlier volumes, which may still have it in clear.
                 continue;
             }
             let read = || self.blocks.read_uncached(height).map(Some);
@@ -66,9 +67,9 @@ impl TikvStore {
                 }
                 Err(error) => return Err(error),
             };
-            // A block with marks that still has its first key was committed in erased form, as a peer's copy. Before a
-            // rollback, the same key may have encrypted the block with the erased data still in it. So the key is
-            // replaced although the block does not change.
+            // A block with marks that still has its first key came from a peer, and was committed in erased form. But
+            // this validator may have stored the whole block under the same key before TiKV was rolled back. So the
+            // key is replaced even if the block does not change.
             let needs_new_key =
                 stored.marks().next().is_some() && self.tikv.keyring.version(height)?.is_first();
             if let Some(edited) = apply_edit(&stored, edit)? {
@@ -139,7 +140,7 @@ impl TikvStore {
         Ok(self.pruned_to())
     }
 
-    /// Deletes the blocks from TiKV whose keys are destroyed.
+    /// Deletes the pruned blocks from TiKV. Their copies under the prefixes of earlier volumes stay.
     fn delete_pruned(&self) -> Result<(), StoreError> {
         // A failed pruning may have destroyed only some of its keys. `pruned_to` is certain only after the recovery.
         if self.tikv.keyring.is_uncertain() {

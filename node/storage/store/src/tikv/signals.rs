@@ -81,7 +81,8 @@ impl Signals {
         }
     }
 
-    /// Repeats a call for a while if TiKV is unreachable.
+    /// Repeats a call while TiKV is unreachable, with about 10 seconds of pauses in all. Once the store is ending, even
+    /// in an orderly stop, it repeats nothing and returns the error.
     pub(super) fn retry<T>(
         &self,
         mut call: impl FnMut() -> Result<T, StoreError>,
