@@ -151,7 +151,7 @@ impl Index {
         self.state.purges.effective.load(Ordering::SeqCst)
     }
 
-    /// Keeps the places of the transactions that the index does not have as erased.
+    /// Leaves out the places whose transactions are indexed in their erased form.
     pub(super) fn filter_unerased(&self, mut places: Vec<Place>) -> Result<Vec<Place>, StoreError> {
         let snapshot = self.snapshot()?;
         let set = PlaceSet::new(places.iter().copied());

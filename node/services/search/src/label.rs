@@ -19,7 +19,7 @@ pub enum Label {
     Kind(AssetKind),
     /// Its asset is of this class.
     Class(String),
-    /// The key has signed the CREATE of its asset, or it is a further issue that the key has signed.
+    /// The key has signed the CREATE of its asset. A further issue also has this label for each of its own signers.
     Issuer(PublicKey),
     /// It creates its asset.
     Creation,
@@ -118,8 +118,8 @@ impl Transaction<'_> {
     /// Whether the CREATE of its asset must be read to decide if this later transaction has the `wanted` labels.
     pub(super) fn needs_origin(&self, wanted: &[Label]) -> bool {
         wanted.iter().any(|label| match label {
-            // Assets of the special kinds, such as statements, have no shares, and can only be retired.
-            // So any other later transaction is of an ordinary asset, which is the kind assumed without the CREATE.
+            // Without the CREATE, `has_labels` assumes an ordinary asset. That can be wrong only for a transaction that
+            // retires, because assets of the other kinds, such as statements, have no shares and can only be retired.
             Label::Kind(_) => self.terms().retire.is_some(),
             label => matches!(label, Label::Class(_) | Label::Issuer(_)),
         })

@@ -283,8 +283,11 @@ impl Search {
         Ok(None)
     }
 
-    /// The exact number of assets or transactions in all pages of a selection. Unlike [`Search::select`], it reads no
+    /// The number of assets or transactions in all pages of a selection. Unlike [`Search::select`], it reads no
     /// block that the index lacks, so the index must have reached [`Selection::as_of`]. Blocks the thread.
+    ///
+    /// It reads only the transactions that the index cannot decide. So the number is exact unless two of the index's
+    /// 64-bit hashes collide.
     ///
     /// # Panics
     /// For outputs: the index does not know how many a transaction has.
@@ -312,7 +315,7 @@ impl Search {
 
     /// Indexes these transactions again if the store has erased them, or has got their data back. Returns true when
     /// no file of the index has their former words. Blocks the thread. After `timeout` the work goes on, and a call
-    /// with the same places waits for it.
+    /// with the same places waits for it. There is only one purge at a time: a call with other places replaces it.
     pub fn purge(&self, places: impl IntoIterator<Item = Place>, timeout: Duration) -> bool {
         self.index.as_ref().is_none_or(|index| index.purge(places.into_iter(), timeout))
     }
@@ -322,7 +325,8 @@ impl Search {
         self.index.as_ref().map_or(0, |index| index.effective_purges())
     }
 
-    /// Keeps the places of the transactions that the index does not have as erased. It reads no block.
+    /// Leaves out the places whose transactions are indexed in their erased form. The other places are kept, including
+    /// those that the index has not reached. It reads no block.
     ///
     /// # Errors
     /// While the index cannot be searched.

@@ -104,8 +104,9 @@ impl Index {
         let field = fields.words(collection);
         let mut query = any_word_query(field, text_query);
         let mut clauses = Clauses::new();
-        // A document can have the terms of a long word or of a run without having the word, and must not be excluded
-        // then. Such words are checked only when the transactions are scored.
+        // A document can have the terms of a word without having the word, and must not be excluded then. That concerns
+        // long words, and runs of a script without blanks, such as Chinese (see `has_exact_term`). Such words are
+        // checked only when the transactions are scored.
         for word in text_query.excluded_words.iter().filter(|word| has_exact_term(word)) {
             clauses.push((Occur::MustNot, word_query(field, word, IndexRecordOption::Basic)));
         }

@@ -19,7 +19,8 @@ const ASSET_BYTES: usize = 400;
 /// The parts of an asset's CREATE that its later transactions need. The whole CREATE may have hundreds of outputs.
 #[derive(Clone)]
 pub(super) struct CachedAsset {
-    /// The data as JSON text. A voucher has none.
+    /// The data as JSON text. A voucher, which stands for an asset of another ledger, has none: it begins with an
+    /// arrival, which takes the place of the CREATE here.
     pub(super) data: Option<Arc<[u8]>>,
     pub(super) origin: AssetOrigin,
     /// Whether it is a record, whose data changes by revisions. The CREATE of a record is its first revision.

@@ -94,8 +94,9 @@ impl PurgeRequests {
         self.current.lock().as_ref().is_some_and(|purge| purge.stage != PurgeStage::Done)
     }
 
-    /// Does nothing if the purge was replaced during the step. A request for other places may have replaced it, and
-    /// then one for the same places again, which needs all steps from the start. So the sets are compared by address.
+    /// Records the result of a step, unless another request has replaced the purge meanwhile. After two replacements,
+    /// the current purge can have the same places again, and still needs all steps from the start. So the sets are
+    /// compared by address, and not by content.
     fn set_stage(&self, places: &PlaceSet, stage: PurgeStage) {
         if let Some(purge) = &mut *self.current.lock()
             && Arc::ptr_eq(&purge.places.packed, &places.packed)
