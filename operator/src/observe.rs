@@ -105,8 +105,8 @@ pub struct PodDefaults {
     pub operator_namespace: Option<String>,
 }
 
-/// The part of a validator's [`NodeStatus`] and [`NodeIdentity`] that decisions depend on. A change of
-/// any other field does not cause a reconcile.
+/// The part of a node's [`NodeStatus`] and [`NodeIdentity`] that decisions depend on. A pass is skipped only while the
+/// validators' reports stay the same, so `run/unchanged.rs` has to mask each field that changes all the time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeReport {
     /// `founding` until it has a genesis, then `running`.

@@ -3,8 +3,8 @@
 //! An update stops at most one validator with a vote at a time, and only while the others have a quorum, unless a
 //! pause of writes is unavoidable or approved: `plan/guard.rs` has the rule. [`audit`] checks it again for the finished
 //! plan, with independent code. The rule does not apply to the stops that the spec asks for: `spec.suspend` stops all
-//! validators, and `spec.fencedValidators` stops those that it names. Only a fence stops a validator whose claim is
-//! being deleted, because the claim lasts only as long as the pod.
+//! validators, and `spec.fencedValidators` stops those that it names. A claim that is being deleted lasts only as long
+//! as its pod, so neither an update nor a suspension stops that validator; only a fence does.
 //!
 //! A *pass* is one reconciliation of a cluster, and carries out one plan. A *claim* is a validator's
 //! PersistentVolumeClaim.
@@ -185,6 +185,7 @@ fn plan_restarts(input: &PlanInput<'_>) -> UpdatePlan {
         return UpdatePlan::idle(Progress::Suspended);
     }
     if !checked.founded {
+        // A genesis that exists here is not published yet: this same plan publishes it.
         let waiting_for = match checked.genesis {
             Some(_) => "the validators to read the genesis".to_owned(),
             None => checked.waiting_for.clone(),

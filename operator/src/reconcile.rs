@@ -55,9 +55,9 @@ pub async fn reconcile(
     let wrote = !applied.done.is_empty();
     match applied.failed {
         Some(error) => {
-            // The error's field `progress` resets the backoff. An object that cannot be written does not stop the other
-            // steps, so it must not slow down an update either. `ApplyError::Transient` does stop them, so after it
-            // the backoff grows unless something was written.
+            // The field `progress` resets the backoff. An update can go on although an unrelated object cannot be
+            // written, and a growing backoff would slow it down. `ApplyError::Transient` stops all later steps, so
+            // after it the backoff grows even during an update, unless something was written.
             let is_updating =
                 plan.operation.is_some() && !matches!(error, ApplyError::Transient { .. });
             Err(ReconcileError::Apply { error, progress: wrote || is_updating })

@@ -2,7 +2,8 @@
 //!
 //! An ordinary pass reads the [`Cache`], which may lag. A pass that would stop a validator reads the cluster and its
 //! objects again from the API server; only the other clusters, which may use the same TiKV prefix, still come from the
-//! cache. Both then ask the nodes for their reports.
+//! cache. A pass also reads from the API server if the cache does not get the previous pass's writes in time. Each
+//! observation then asks the nodes for their reports.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

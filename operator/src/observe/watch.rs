@@ -138,8 +138,9 @@ impl Watches {
         self.compare_crd().await;
     }
 
-    /// Compares the installed CRD with that of this version. An older one may drop the fields of a spec that it lacks,
-    /// and a removed one takes all clusters with it. The schema of its status is kept for `fit_to_installed_crd`.
+    /// Warns if the installed CRD is of another version, or was removed. The API server may drop the fields of a spec
+    /// that an older CRD lacks, and it deletes all clusters when the CRD is removed. For a CRD of another version, the
+    /// schema of the status is kept for `fit_to_installed_crd`.
     async fn compare_crd(&self) {
         let resource = ApiResource::from_gvk_with_plural(
             &GroupVersionKind::gvk("apiextensions.k8s.io", "v1", "CustomResourceDefinition"),

@@ -255,8 +255,8 @@ fn attainable_power_without(input: &PlanInput<'_>, power: &Power, target: &str) 
 }
 
 /// The voting power that still votes without the target. A remote validator counts if the local validators receive its
-/// vote directly. Older versions do not report that. Remote validators then count if another local validator votes and
-/// sees a quorum, and so do all the other local validators that are not fenced.
+/// vote directly. Older versions do not report that. Remote validators then count only if each of the other local
+/// voters that is not fenced votes and sees a quorum, and at least one local validator besides the target does.
 fn voting_power_without(input: &PlanInput<'_>, power: &Power, target: &str) -> u64 {
     let votes = Votes::from_reports(input.observed).without(target);
     let mut local = 0;

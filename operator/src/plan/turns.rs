@@ -22,8 +22,9 @@ use crate::{
 const TURN_SECONDS: i64 = 30;
 
 /// A validator may be stopped during the first seconds of a turn, which suffice for two passes of a busy operator.
-/// In the rest of the turn the validator ends its requests (9 s) and its peers notice that it is gone (5 s), with time
-/// to spare for the kubelet and for clocks.
+/// In the other 20 s the validator serves on (3 s, the node's `ENDPOINTS_PAUSE`) and ends its requests (6 s for each
+/// task, `TASK_STOP_TIMEOUT`), and its peers notice that it is gone (5 s, `PEER_SILENCE_MAX`). The rest is to spare
+/// for the kubelet and for clocks.
 const OPEN_SECONDS: i64 = 10;
 
 /// Evictions take turns for this many rounds after the last missing vote. A drain that retries too rarely to meet
