@@ -1,8 +1,10 @@
 //! Writes the steps of a plan to the API server, in order. No other module carries out a step.
 //!
-//! A step that is refused or meets a name conflict holds up only what depends on it. So does an unanswered apply, which
-//! also holds up the other applies of its kind, and ends the pass at `UNANSWERED_KINDS_MAX` kinds. Any other failure
-//! ends it at once. Repeating a step has no further effect, so the operator may stop after any of them.
+//! A step that is refused or meets a name conflict holds up only the steps that depend on it. An apply that gets no
+//! answer also holds up the other applies of its kind of object. The pass ends when that has happened to
+//! `UNANSWERED_KINDS_MAX` kinds. Any other failure ends the pass at once.
+//!
+//! Repeating a step has no further effect, so the operator may stop after any step.
 //!
 //! Patches are built with `json!`, because they are not whole objects.
 
@@ -145,9 +147,9 @@ pub(crate) async fn apply(
     (applied, written)
 }
 
-/// Whether `step` has to wait because the earlier step `refused` has failed. Everything waits for the genesis. A
-/// validator's StatefulSet and its restart wait for its configuration, and for missing objects without which its
-/// new pod would not start.
+/// Whether `step` has to wait because the earlier step `refused` has failed. Everything waits for the creation of the
+/// genesis. A validator's StatefulSet and its restart wait for its configuration, and for missing objects without which
+/// its new pod would not start. A missing Certificate is an exception: it holds up only restarts.
 #[must_use]
 pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> bool {
     fn validator_of(manifest: &Manifest) -> Option<&str> {

@@ -209,7 +209,7 @@ async fn probe_until_reachable(shared: Weak<Shared>) {
     }
 }
 
-/// Options that avoid a panic on drop and background tasks that outlive the transaction.
+/// With these options, a transaction does not panic when it is dropped, and starts no heartbeat task that outlives it.
 /// `tikv-client` retries only briefly, because [`Call`] decides about retries and reconnecting.
 pub(crate) fn transaction_options() -> TransactionOptions {
     // Up to seven retries, with pauses that grow from 5 ms to 200 ms.

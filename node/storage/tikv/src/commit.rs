@@ -67,6 +67,9 @@ pub(crate) enum CommitProof {
     /// a region that PD cannot name. So if any key is unsent, the last key is too. One case goes unnoticed: the
     /// transaction spans two regions, and the first region splits while PD is unreachable. So only `Client::put_each`
     /// uses this proof, and its callers must be able to detect and restore a missing row.
+    ///
+    /// The value is not compared. So this proves nothing if the key had a value before, as when a damaged row is
+    /// repaired.
     LastKey(Vec<u8>),
 }
 

@@ -10,7 +10,7 @@ const LEVEL: i32 = 1;
 /// Shorter values are not compressed.
 const COMPRESSED_BYTES_MIN: usize = 128;
 /// The first byte of a packed value: 0 for plain bytes; 1 for a length (u32) and a Zstandard frame
-/// (RFC 8878).
+/// (RFC 8878). The TiKV store puts its own marker `PACKED` in the same place, so a new value must differ from that.
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 
@@ -33,8 +33,8 @@ pub fn pack(value: &[u8]) -> Vec<u8> {
     [&[PLAIN], value].concat()
 }
 
-/// Reverses [`pack`]. `None` for bytes that `pack` did not return, and for values longer than
-/// `max_bytes`; no more memory than that is allocated.
+/// Reverses [`pack`]. `None` for malformed bytes, and for values longer than `max_bytes`; no more memory than that is
+/// allocated for the value. There is no checksum, so damaged bytes may give another value.
 pub fn unpack(packed: &[u8], max_bytes: usize) -> Option<Vec<u8>> {
     match packed.split_first()? {
         (&PLAIN, value) if value.len() <= max_bytes => Some(value.to_vec()),

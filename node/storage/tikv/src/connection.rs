@@ -175,9 +175,9 @@ impl ConnectionManager {
         self.replace(generation, &failure.message);
     }
 
-    /// Replaces the connection of `generation` at the next call. Does nothing when it was replaced already, or
-    /// is new: many calls fail at the same time, and one unreachable store must not force all
-    /// others to reconnect again and again.
+    /// Drops the connection of `generation`, so that a later attempt opens a new one. Does nothing if it was replaced
+    /// already, because many calls fail at the same time. A connection that has just been opened stays too, so that one
+    /// unreachable store does not make the calls to all other stores reconnect again and again.
     fn replace(&self, generation: u64, why: &str) {
         let now = Instant::now();
         let mut current = self.current.lock();

@@ -125,8 +125,8 @@ async fn collect(
     // A safe point of 0 means that no collector has run yet.
     let is_own_registration =
         lowest.safe_point == 0 || Timestamp::from_version(lowest.safe_point).logical == OWN_LOGICAL;
-    // PD shows only the lowest registration. Another collector that hides behind a lower one is safe all the same,
-    // because this collection then stops at that lower safe point.
+    // PD shows only the lowest registration, so another collector goes unnoticed while some service has a lower safe
+    // point. That does no harm: this collection then registers nothing, and does not pass that lower safe point.
     let has_other_collector = lowest.service == COLLECTOR && !is_own_registration;
     if has_other_collector && !options.takes_over {
         return Ok(CollectionOutcome::LeftToOther);

@@ -53,7 +53,7 @@ impl KeyTree {
         Self { nodes: BTreeMap::from([(0, root)]) }
     }
 
-    /// The least number that has a key.
+    /// The least number whose key is not destroyed. That key may have been moved out.
     pub fn first(&self) -> u64 {
         self.nodes.keys().next().copied().unwrap_or(0)
     }

@@ -122,7 +122,8 @@ impl Pd {
         self.register_safe_point(b"cairn-unregistered", 0, 0).await
     }
 
-    /// Registers the safe point of a service, unless it is below all registered safe points.
+    /// Registers the safe point of a service, unless it is below all registered safe points. In both cases it returns
+    /// the lowest registration, which may be that of another service.
     pub(crate) async fn register_safe_point(
         &self,
         service: &[u8],

@@ -1,4 +1,4 @@
-//! The calls that write. They report success or failure only when that is proven.
+//! The calls that write. Each reads its commit back before it reports success; `put_each` reads only a part of it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -38,10 +38,9 @@ impl Client {
     /// Writes rows that never change later, in any order. When it fails, some rows may be written
     /// and others not. Of rows with the same key the last one counts.
     ///
-    /// Only the last row of each group is read back, which misses one rare case (see
-    /// `CommitProof`). A caller must be able to detect and restore a missing row, or use
-    /// [`Client::write`]. Cairn's store detects it when it reads or scrubs the block, and fetches
-    /// the block from a peer.
+    /// The rows are committed in groups, and only the last key of each group is read back. That can miss a lost write
+    /// (see `CommitProof`). So a caller must be able to detect and restore a missing row, or use [`Client::write`].
+    /// Cairn's store detects it when it reads or scrubs the block, and fetches the block from a peer.
     ///
     /// # Errors
     /// [`CallError::Refused`] for a row that is empty or too large. [`CallError::Unreachable`] when

@@ -2,7 +2,8 @@
 //!
 //! TiKV has the size of each block. Memory has a sum for each *group* of [`GROUP_BLOCKS`] heights, and the single sizes
 //! of only a few groups. Blocks that are *absent*, because they precede a snapshot and no peer has supplied them yet,
-//! count as 0 bytes.
+//! count as 0 bytes. So does a block whose size is missing or damaged in TiKV. A repair does not correct a size or a
+//! sum that is already in memory.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -18,8 +19,8 @@ const GROUP_BLOCKS: u64 = if cfg!(test) { 4 } else { 1024 };
 pub(super) struct GroupSizes {
     /// The bytes of each complete group of blocks, by its first height.
     sums: BTreeMap<Height, u64>,
-    /// The bytes of each block in the groups whose sum was of no use to the last call: incomplete groups, and the group
-    /// in which its limit was reached. The next call probably needs them again.
+    /// The bytes of each block in the groups that the last call had to count block by block: the incomplete groups,
+    /// and the group in which it reached its limit. The next call probably needs them again.
     by_block: BTreeMap<Height, u64>,
 }
 
@@ -106,7 +107,8 @@ impl TikvStore {
     }
 }
 
-/// The first block in the group of `last` from which on all blocks up to `last` are stored.
+/// The first height of the group of `last`. If the group has pruned or absent blocks below `last`, it is the first
+/// height after those.
 fn first_stored_in_group(last: Height, pruned: Height, absent: &Range<Height>) -> Height {
     let first = Height(last.0 / GROUP_BLOCKS * GROUP_BLOCKS).max(pruned.next());
     let follows_absent = !absent.is_empty() && absent.end <= last;

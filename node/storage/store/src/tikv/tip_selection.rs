@@ -108,7 +108,8 @@ impl TipSelection<'_> {
     }
 
     fn report_rollback(&self, in_tikv: Option<&StoredTip>, pinned: &StoredTip) {
-        // Other keys may have been rolled back as well, also keys that a running scrub has passed.
+        // Other keys may have been rolled back as well, even keys that a running scrub has passed. An empty damage note
+        // requests a new pass of the scrub, so an existing note is emptied.
         self.tikv.write_empty_note(self.tikv.damage_note());
         let prefix = self.tikv.name();
         let expected = pinned.tip.height;
