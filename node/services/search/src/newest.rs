@@ -13,8 +13,8 @@ use crate::Rows;
 const BLOCKS_MAX: u64 = 256;
 /// The most transactions in those blocks. Reading so many takes about a tenth as long as waiting for the index.
 const TRANSACTIONS_MAX: usize = 1024;
-/// If those blocks have more transactions, a search asks the index to commit them, so that later searches need not read
-/// them too.
+/// If those blocks have more transactions than this, a search asks the index to commit them, so that later searches
+/// need not read them too.
 const UNCOMMITTED_MAX: usize = 32;
 
 pub(super) struct NewestBlocks {

@@ -77,7 +77,7 @@ pub(super) fn find_page(
     Ok(At { height, found: Page { rows, next, explanation } })
 }
 
-/// The number of rows. Only the transactions are read of which the index cannot say whether they match.
+/// The number of rows. It reads a transaction only if the index cannot say whether it matches.
 pub(super) fn count_rows(
     store: &dyn StoreReader,
     index: &Index,

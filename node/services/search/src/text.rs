@@ -18,7 +18,8 @@ use crate::words::{Language, fold, is_run, words};
 /// Maximum number of different wanted words in a search, and also of excluded words. Further words are ignored.
 const WORDS_MAX: usize = 256;
 
-/// The factor of the score for a word that is the whole string.
+/// The factor of the score for a word whose stem is the whole string. So the string `cake` gets it, but `coffee`, whose
+/// stem is `coffe`, does not.
 const WHOLE_STRING_FACTOR: f64 = 1.1;
 
 /// A parsed search text.

@@ -182,6 +182,7 @@ pub(super) fn character_pairs(run: &str) -> impl Iterator<Item = &str> {
 /// checked 16 at a time.
 fn alphanumeric_prefix_length(bytes: &[u8]) -> usize {
     let (chunks, _) = bytes.as_chunks::<16>();
+    // Unlike `all`, `fold` has no early exit, so the compiler can use vector instructions.
     let is_alphanumeric =
         |chunk: &&[u8; 16]| chunk.iter().fold(true, |all, b| all & b.is_ascii_alphanumeric());
     let checked = 16 * chunks.iter().take_while(is_alphanumeric).count();
@@ -217,7 +218,8 @@ fn without_diacritics(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.nfd().filter(|c| !is_diacritic(*c)).nfc().collect())
 }
 
-/// The combining marks that a search ignores.
+/// The combining marks that a search ignores: Unicode's general ones, those of Cyrillic, Hebrew and Arabic, and the
+/// voicing marks of Japanese kana.
 #[rustfmt::skip]
 fn is_diacritic(c: char) -> bool {
     matches!(c,

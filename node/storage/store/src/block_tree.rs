@@ -41,8 +41,8 @@ const NODE_BYTES: usize = 32 + 4;
 /// The number of ids that are read or added at a time.
 const PAGE_BLOCKS: u64 = 4096;
 
-/// The tree over the first blocks of a chain. It ends before the store's last block until it has followed the store,
-/// and may end after that block, as when a node that joins has fetched the ids, but not yet its snapshot.
+/// The tree over the first blocks of a chain. It lags behind the store until it has followed the new blocks. It can
+/// also be ahead of the store, as when a node that joins has fetched the ids, but not yet its snapshot.
 #[derive(Debug)]
 pub struct BlockTree {
     path: PathBuf,

@@ -4,8 +4,9 @@ use cairn_ledger::{block::Block, genesis::Genesis};
 
 use crate::StoreError;
 
-/// Checks that the block belongs to the chain, that its certificate is for it, and that its header
-/// contains the hash of its transactions and outcomes.
+/// Checks that the block has the id of this chain, that its certificate is for it, and that its header contains the
+/// hash of its transactions and outcomes. It does not compare the block with the stored ones, so a certified block of
+/// another branch passes.
 ///
 /// # Errors
 /// [`StoreError::Foreign`], with the reason.

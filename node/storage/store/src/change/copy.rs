@@ -149,6 +149,7 @@ impl Copier<'_> {
     }
 
     fn read_block(&self, height: Height) -> Result<Arc<Block>, StepError> {
+        // Unlike `block`, this lets the source keep the old blocks out of its cache, and rely on their checksums.
         let block = self.source.block_to_index(height).map_err(source_error)?;
         block.ok_or_else(|| StepError::Restart(format!("the active store has no block {height}")))
     }
