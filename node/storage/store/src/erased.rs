@@ -40,6 +40,9 @@ fn has_same_proof(stored: &Block, edited: &Block) -> bool {
     }
     let before = stored.body.iter().zip(&stored.outcomes);
     let after = edited.body.iter().zip(&edited.outcomes);
+    // `leaf_of_parts` gives the certified leaf, except for a refused transaction from protocol 3 on. That leaf also
+    // covers the id and the asset that the transaction claims (see `leaf_in`), so this check misses a change of those
+    // two. It relies on `Block::erase`, which copies them into the erased form.
     (0..).zip(before.zip(after)).all(|(index, ((old_text, old_outcome), (text, outcome)))| {
         let is_unchanged = old_text == text && old_outcome == outcome;
         is_unchanged

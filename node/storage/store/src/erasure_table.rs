@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{StoreError, sorted::Table};
 
-/// The cache is emptied when its erasures have more targets. That is about 400 kB.
+/// The cache is emptied when its erasures together have more targets than this. It then takes about 400 kB.
 const CACHED_TARGETS_MAX: usize = 4096;
 
 /// The memory of a cached erasure besides its targets, counted in targets.

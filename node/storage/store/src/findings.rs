@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 /// What was wrong with a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Problem {
-    /// `store.json` could not be read at the start.
+    /// At the start, `store.json` was malformed, or named another chain than that of the stored data.
     DamagedLabel,
     /// A block cannot be read. Other validators have it.
     DamagedBlock(Height),

@@ -89,7 +89,8 @@ impl DraftIndex {
     fn add_last_block(&self, last: &Block, state: &StateHash) -> Result<(), StoreError> {
         self.add(EncodedRows::encode(&Rows::from_block(last).map_err(refused)?))?;
         // The rows are flushed here, where an error such as a full disk leaves the store as before. The store has begun
-        // to change when it calls `finish`. The progress is set after the flush, which would else complete the draft.
+        // to change when it calls `finish`. The progress is set only after this flush, because a flush that saves it
+        // makes the draft complete.
         self.index.flush()?;
         let height = last.header.height;
         self.index.update(|progress| {
@@ -149,6 +150,7 @@ fn encode_state(
     mut unspent: &[(OutputReference, OutputRow)],
 ) -> Option<EncodedRows> {
     let mut encoded = EncodedRows::default();
+    // A state does not say in which block an output was spent, so each spender gets the height of the state.
     for (at, spender) in spent {
         encoded.add_spender(height, at, spender);
     }

@@ -43,7 +43,8 @@ impl Family {
         Self::Blocks,
     ];
 
-    /// Whether single keys are looked up in it. Most are keys that do not exist, so it has hash tables and filters.
+    /// Whether single keys are looked up in this family. Most of those keys do not exist, so the family has a hash
+    /// table in each memtable, and a filter in each run that is not too large for one.
     pub(super) fn has_point_lookups(self) -> bool {
         matches!(self, Self::Transactions | Self::Spenders | Self::Refusals)
     }

@@ -1,7 +1,8 @@
 //! Reads a stored block, or only the sectors with its header or one of its transactions.
 //!
 //! New records hold a [packed block](crate::packed_block). Those of earlier versions hold the binary
-//! form, and are read whole for one transaction.
+//! form, and are read whole for one transaction. Where an earlier version has erased or repaired a block, a list of
+//! *ends* comes first. Reads skip that list.
 //!
 //! ```text
 //! payload = packed block

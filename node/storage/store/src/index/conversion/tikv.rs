@@ -33,8 +33,8 @@ const HASH_BYTES: usize = 16;
 /// decode as height 0.
 const BASE_BYTES: usize = 8 + 8 + 1;
 
-/// The hash under which a converted index has a transaction that a pruned block has refused. The earlier index did not
-/// store the id itself.
+/// The hash under which a converted index has each refused transaction that it took from the earlier index, which did
+/// not store the id itself.
 pub(in crate::index) fn hashed_id(key: &[u8; 32], id: &TransactionId) -> TransactionId {
     let mut hash = [0; 32];
     blake3::Hasher::new_keyed(key)

@@ -19,7 +19,7 @@ use crate::{
     threads::lower_priority,
 };
 
-/// After more than so many consecutive errors of a flush, commits fail, unless a new index is being made.
+/// When more flushes than this fail in a row, commits fail too, unless a new index is being made without errors.
 const FAILURES_MAX: usize = 3;
 /// The number of blocks that are read before other tasks get their turn.
 const STEP_BLOCKS: u64 = 32;
