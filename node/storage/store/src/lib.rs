@@ -33,7 +33,7 @@
 //!
 //! 1. Assert that the block follows the tip (`next_block.rs`).
 //! 2. Wait if the index has too many rows that are not on the disk.
-//! 3. Make the block durable. This write commits it. Meanwhile another thread encodes the block's [`Rows`].
+//! 3. Make the block durable. This write commits it. Meanwhile another thread encodes the [`Rows`] of a large block.
 //! 4. Add the rows to the index in memory, and move the tip. Readers see the block from now on.
 //!
 //! A thread of the index writes the rows to the disk later. After a crash, the store computes the lost rows again from

@@ -256,7 +256,8 @@ pub struct UnspentPart {
     pub outputs: Vec<UnspentOutput>,
     /// [`UnspentRange::after`] of the next part; `None` at the end of the list.
     pub next: Option<OutputPlace>,
-    /// How many outputs were looked at for it.
+    /// How many outputs were looked at for it. If the part has ended at the limit on the transactions that it reads,
+    /// this is at least their number, so that transactions without an output of the list count as work too.
     pub examined: usize,
 }
 

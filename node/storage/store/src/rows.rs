@@ -205,7 +205,8 @@ fn refused_id(bytes: &[u8], outcome: &Outcome) -> Option<TransactionId> {
 }
 
 /// The id in the JSON of a transaction, if it is readable. Unlike [`transaction::claimed_id`], it skips the other
-/// members without building their values.
+/// members without building their values. So it also finds an id in some texts that the ledger's parser rejects, such
+/// as one with another member that is nested too deeply.
 fn claimed_id(bytes: &[u8]) -> Option<TransactionId> {
     #[derive(serde::Deserialize)]
     struct Claims<'a> {

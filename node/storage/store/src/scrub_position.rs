@@ -11,7 +11,7 @@ use std::{fs, path::PathBuf, time::Duration};
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::Height;
 
-/// A crash repeats at most this much of a scrub.
+/// A crash of the process repeats about this much of a scrub. A loss of power may repeat all of it.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The place at which a pass continues. The default is its beginning.

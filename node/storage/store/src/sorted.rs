@@ -60,7 +60,8 @@ pub fn take_in_order<I: DoubleEndedIterator>(
 /// Compares the files of a tree with their checksums.
 pub fn verify_checksums(tree: &Keyspace) -> io::Result<()> {
     // A *version* is the set of files that a tree has at one moment. Holding it keeps a compaction from removing them.
-    // It does not keep the file that lists them, nor the files of a later version, which `files` may return.
+    // But `files` also returns files that this does not keep: the one that lists the others, and those of a later
+    // version if the tree has changed meanwhile.
     let _version = tree.tree.current_version();
     for file in files(tree)? {
         match file.check() {

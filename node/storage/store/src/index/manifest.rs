@@ -30,11 +30,13 @@ pub(crate) struct Progress {
     pub(crate) header: Option<Header>,
     /// The hash of the state after it. It is unknown while the index is rebuilt.
     pub(crate) state: Option<StateHash>,
-    /// The height of the snapshot with which the index began; 0 if it began with the first block.
+    /// The height of the snapshot with which the index began; 0 if it began with the first block. For an index that was
+    /// converted from an earlier embedded store, the saved state of that store counts as the snapshot.
     pub(crate) snapshot: Height,
-    /// The blocks up to `height` whose own rows the index lacks, in order, because it began with the state after them:
-    /// from a snapshot, or from the files of an earlier version. Those up to `snapshot` are also *unlisted*: the lists
-    /// of owners and assets lack them.
+    /// The blocks up to `height` whose own rows the index lacks, in order. It began with the state after them, from a
+    /// snapshot or from the files of an earlier version. Those up to `snapshot` are also *unlisted*: the lists of
+    /// owners and assets lack them. The later ones are listed, because they come from the earlier index of a store in
+    /// TiKV, which has the asset and the outputs of their transactions.
     pub(crate) unread: Vec<Range<Height>>,
     /// The last pruned block.
     pub(crate) pruned_to: Height,

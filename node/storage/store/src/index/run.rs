@@ -41,7 +41,8 @@ use crate::{
 const PAGE_BYTES: usize = 1024;
 /// The size of a page's checksum and count.
 const PAGE_HEAD_BYTES: usize = 4 + 2;
-/// The longest encodings of an entry's key, height, index and row, each a varint.
+/// The longest encodings of an entry's key, height, index and row, each a varint. A [`position`] has 40 bits for
+/// the height and 24 for the index, and a byte of a varint holds 7.
 const ENTRY_BYTES_MAX: usize = 10 + 6 + 4 + 10;
 
 /// What the manifest says of a run.

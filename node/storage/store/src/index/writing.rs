@@ -81,7 +81,7 @@ impl Index {
     }
 
     /// Makes durable all that was added before this call, and returns the progress on the disk. After an error it may
-    /// be repeated, and writes the same bytes again.
+    /// be repeated. It then writes the same rows at the same offsets, and their entries as a run with a new number.
     pub(crate) fn flush(&self) -> Result<Progress, StoreError> {
         let mut saved = self.saved.lock();
         let saved = saved.as_mut().ok_or_else(replaced_error)?;

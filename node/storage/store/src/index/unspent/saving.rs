@@ -237,11 +237,13 @@ impl Index {
             let entries = if family == SECTION { entries.take() } else { None };
             FamilyEntries { filter_keys: 0, entries: entries.into_iter().flatten() }
         });
-        // Unlike `Index::merge`, this does not check whether another index has taken the directory. If the file is that
-        // index's, the next start finds a run of its lists missing, and builds them again.
+        // Another index may have taken the directory since the check above. Unlike `Index::merge`, this does not check
+        // again, so it may remove a run of that index's lists. The next start then builds those lists again.
         run.inspect_err(|_| remove_run(&path))
     }
 
+    /// Unlike `Index::save`, it does not sync the directory first. If a crash loses a run that the manifest names, the
+    /// next start builds the lists again.
     fn write_lists_manifest(&self) -> Result<(), StoreError> {
         let mut writer = Writer::tagged(TAG);
         {
