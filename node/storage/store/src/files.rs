@@ -164,7 +164,7 @@ pub struct Directory {
     /// The backup that has the pruned blocks, from which a lost index is rebuilt.
     pub(super) backup: Option<BackupBlocks>,
     /// The file stays locked while it is open.
-    _lock: File,
+    _lock: Lock,
 }
 
 /// The content of `store.json`: the chain of the directory.
@@ -181,6 +181,18 @@ fn parse_format(label: &[u8]) -> Option<u32> {
         format: u32,
     }
     serde_json::from_slice::<AnyLabel>(label).ok().map(|label| label.format)
+}
+
+/// A locked file, which is unlocked when it is dropped.
+#[derive(Debug)]
+struct Lock(File);
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        // Closing is not enough: a child process that another thread is starting shares the lock until its `exec`.
+        // Ignore errors: the lock then ends with the last copy of the file.
+        let _ = flock(&self.0, FlockOperation::Unlock);
+    }
 }
 
 impl Directory {
@@ -216,7 +228,7 @@ impl Directory {
             }
         })?;
         let block_tree = Arc::new(BlockTree::in_file(path.join(block_tree::FILE)));
-        Ok(Self { path: path.to_owned(), block_tree, backup: None, _lock: lock })
+        Ok(Self { path: path.to_owned(), block_tree, backup: None, _lock: Lock(lock) })
     }
 
     /// Sets the backup from which the stores of the directory rebuild a lost index.
@@ -344,6 +356,16 @@ mod tests {
         // A path below a regular file gives another error than "not found", and counts as missing too.
         assert!(!exists(&directory.join("lock/below")).unwrap());
         directory.remove(&["missing"]).unwrap();
+    }
+
+    #[test]
+    fn a_directory_is_unlocked_although_a_copy_of_its_lock_is_open() {
+        let scratch = Scratch::in_memory();
+        let Directory { _lock: lock, .. } = Directory::lock(&scratch.0).unwrap();
+        let _in_child_process = lock.0.try_clone().unwrap();
+        assert!(matches!(Directory::lock(&scratch.0), Err(StoreError::InUse { .. })));
+        drop(lock);
+        Directory::lock(&scratch.0).unwrap();
     }
 
     #[test]
