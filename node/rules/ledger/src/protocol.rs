@@ -82,8 +82,8 @@ impl Protocol {
         self >= Self::V3
     }
 
-    /// The record names the block of its last change beside elections. So a validator that joins can
-    /// skip proposals and votes, and no peer can leave anything else out.
+    /// The federation's record names the block of its last change other than to its elections. So a validator that
+    /// joins can skip proposals and votes, and no peer can leave anything else out.
     pub fn skips_ended_elections(self) -> bool {
         self >= Self::V3
     }
@@ -138,8 +138,9 @@ impl Protocol {
         self >= Self::V4
     }
 
-    /// What no erasure removes has no free-form part, and a VOTE spends ballots. Votes, notices, and registrations
-    /// and upgrades without effect can be erased, also those of earlier protocols.
+    /// Only data that the rules use is exempt from erasure. So an exempt transaction has no free-form part, and a VOTE
+    /// may spend only the shares of an election: see `rules/exempt.rs`. Votes, notices, and registrations and
+    /// upgrades without effect can be erased, also those of earlier protocols.
     pub fn exempts_only_used_data(self) -> bool {
         self >= Self::V4
     }

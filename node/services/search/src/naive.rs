@@ -119,6 +119,7 @@ impl<'s> Scan<'s> {
         let Some(transaction) = Transaction::parse(bytes) else { return };
         let Some(asset) = transaction.asset() else { return };
         self.creations.entry(asset).or_insert_with(|| Arc::clone(bytes));
+        // An erased transaction does not parse here, so this search, unlike the index, misses what it spends.
         if let Ok(parsed) = parse(Arc::clone(bytes), Strictness::Lenient) {
             let inputs = parsed.inputs().iter().filter_map(|input| input.spends);
             // A transaction also counts as the spender of its own output that it retires, or moves to another ledger.

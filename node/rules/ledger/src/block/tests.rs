@@ -218,7 +218,6 @@ fn a_header_follows_from_its_parent_in_every_field_or_not_at_all() {
     }
 }
 
-/// W13 of the threat table.
 #[test]
 fn time_goes_forward_and_not_far_ahead() {
     let (tip, good) = header();
