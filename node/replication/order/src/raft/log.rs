@@ -49,7 +49,7 @@ pub(crate) struct LogSizes {
 
 impl Default for LogSizes {
     fn default() -> Self {
-        Self { segment: 8 << 20, cache: 16 << 20, message: 3 << 19 }
+        Self { segment: 8 << 20, cache: 16 << 20, message: 1_536 << 10 }
     }
 }
 

@@ -3,12 +3,13 @@
 //! file.
 //!
 //! The checksum of a record is seeded with the chain and the number of the segment, so that remains
-//! of an earlier use of the file are never read as new records. Each record also holds the offset
+//! of an earlier use of the file are not read as new records. Each record also holds the offset
 //! up to which its segment was synced when the record was written. An invalid record before that
 //! offset is damage; an invalid record after it counts as a torn write, which was never acknowledged.
 //!
 //! No later record shows that the last write was synced, so damage to that write looks like a torn write too.
 //! [`super::directory`] finds such a loss, by comparing the log with the file of [`super::high_water`].
+//! The opposite error remains possible: a torn write whose payload imitates a record is taken for damage.
 
 use std::{
     fs::{File, OpenOptions},
@@ -91,6 +92,11 @@ fn checksum(seed: u32, parts: &[&[u8]]) -> u32 {
         hasher.update(part);
     }
     hasher.finalize()
+}
+
+/// Whether the marker of a record stands anywhere in the bytes.
+pub(crate) fn has_marker(bytes: &[u8]) -> bool {
+    memchr::memmem::find(bytes, &MARKER.to_be_bytes()).is_some()
 }
 
 /// Creates and syncs a file of zeros, so that later writes do not change its metadata.
@@ -208,6 +214,14 @@ impl Segment {
     /// Whether the segment has any complete record.
     pub(crate) fn has_records(&self, bytes: &[u8]) -> bool {
         self.intact_records(bytes, SEGMENT_HEADER_BYTES).next().is_some()
+    }
+
+    /// Whether a marker begins before an offset and ends after it.
+    pub(crate) fn has_marker_across(&self, offset: usize) -> io::Result<bool> {
+        const REACH: usize = size_of::<u32>() - 1;
+        let mut bytes = [0; 2 * REACH];
+        let read_bytes = self.file.read_at(&mut bytes, (offset - REACH) as u64)?;
+        Ok(has_marker(&bytes[..read_bytes]))
     }
 
     pub(crate) fn corruption(&self, offset: usize, description: &str) -> Corruption {

@@ -28,6 +28,7 @@ use crate::{NUMBER_MAX, contract::TIMEOUT, faults::Fault, forward::PAUSE};
 use cairn_mesh::{AskError, Decline};
 
 mod deposing;
+mod forgeries;
 mod independent;
 mod lies;
 mod losses;
@@ -465,7 +466,10 @@ fn a_log_reopens_after_any_appends_truncations_and_purges() {
                     kept.end += count;
                 }
             }
-            log = open(&directory).unwrap_or_else(|error| panic!("{seed}, {step}: {error:?}"));
+            // Only a log that stays open for a while uses files again.
+            if seed % 2 == 0 || step % 25 == 24 {
+                log = open(&directory).unwrap_or_else(|error| panic!("{seed}, {step}: {error:?}"));
+            }
             let indices: Vec<_> = read_all(&log).into_iter().map(|(index, ..)| index).collect();
             assert_eq!(indices, Vec::from_iter(kept.clone()), "seed {seed}, step {step}");
         }

@@ -3,9 +3,13 @@
 //! A *segment* is a file of fixed size with records; [`crate::raft::segments`] has its format. A *spare* is an unused
 //! file of that size. To *rotate* is to rename a spare into the next segment. A file that ends in `.making` is a
 //! spare or pointer that is still being written.
+//!
+//! A reused file keeps its old bytes behind the last record. Whoever chooses a payload can give it the form of a record
+//! of a later segment, with the right checksum. So a file is reused only if it is known to have no *stray marker*: the
+//! marker of a record at a place where no record begins.
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeSet, VecDeque},
     fs,
     io::{self, Read as _},
     os::unix::fs::FileExt,
@@ -23,7 +27,7 @@ use super::{LogInner, index::EntryIndex};
 use crate::raft::{
     segments::{
         Corruption, LogOpenError, RECORD_HEADER_BYTES, SEGMENT_HEADER_BYTES, Segment,
-        SegmentRecord, preallocate, segment_path,
+        SegmentRecord, has_marker, preallocate, segment_path,
     },
     types::LogRecord,
 };
@@ -33,12 +37,18 @@ use crate::raft::{
 /// zeros.
 const SPARES_MAX: usize = 6;
 
+/// The end of the name of a spare that was a segment. It keeps the name apart from those of new spares, which have
+/// numbers of their own.
+const USED_SPARE_SUFFIX: &str = "-used.spare";
+
 #[derive(Debug)]
 pub(super) struct LogFiles {
     /// Oldest first, with consecutive numbers.
     pub(super) segments: VecDeque<Arc<Segment>>,
     /// The offset of the next record in the last segment. The segment is synced up to there.
     end: usize,
+    /// The numbers of the segments without a stray marker. That is known only of those begun since the log was opened.
+    reusable: BTreeSet<u64>,
     pub(super) spares: Vec<PathBuf>,
     last_spare_number: u64,
     /// The error of a failed write. No write is possible after it.
@@ -64,7 +74,8 @@ impl LogFiles {
         }
         let last_spare_number = spares.iter().filter_map(|path| file_number(path)).max();
         let last_spare_number = last_spare_number.unwrap_or(0);
-        Ok(Self { segments, end, spares, last_spare_number, failure: None })
+        let reusable = BTreeSet::new();
+        Ok(Self { segments, end, reusable, spares, last_spare_number, failure: None })
     }
 
     pub(super) fn next_spare_number(&mut self) -> u64 {
@@ -87,14 +98,19 @@ impl LogInner {
                 self.flush(files, &mut buffer)?;
                 self.rotate(files)?;
             }
-            let offset = files.end + buffer.len();
+            let start_in_buffer = buffer.len();
+            let offset = files.end + start_in_buffer;
             let record = SegmentRecord { id, kind, offset, synced: files.end, payload };
-            let segment = files.last_segment();
+            let segment = Arc::clone(files.last_segment());
             segment.encode(&record, &mut buffer);
+            // The search begins one byte later, to miss the record's own marker.
+            if has_marker(&buffer[start_in_buffer + 1..]) {
+                files.reusable.remove(&segment.number);
+            }
             assert_eq!(files.end + buffer.len(), record.end(), "the index locates what is written");
             let mut index = self.index.lock();
             assert!(index.is_continued_by(&record), "an entry before {id} is missing");
-            index.apply(segment, &record);
+            index.apply(&segment, &record);
         }
         self.flush(files, &mut buffer)
     }
@@ -117,6 +133,11 @@ impl LogInner {
 
     /// Begins the next segment, in a spare file.
     pub(super) fn rotate(&self, files: &mut LogFiles) -> io::Result<()> {
+        if let Some(last) = files.segments.back()
+            && last.has_marker_across(files.end)?
+        {
+            files.reusable.remove(&last.number);
+        }
         let number = files.segments.back().map_or(1, |last| last.number + 1);
         let spare = match files.spares.pop() {
             Some(path) => path,
@@ -128,6 +149,7 @@ impl LogInner {
         let segment = Segment::open(path, &self.chain, number)?;
         segment.write_header(files.end)?;
         files.segments.push_back(segment);
+        files.reusable.insert(number);
         files.end = SEGMENT_HEADER_BYTES;
         Ok(())
     }
@@ -141,20 +163,21 @@ impl LogInner {
         Ok(path)
     }
 
-    /// Turns the segments before the first entry into spare files.
+    /// Turns the segments before the first entry into spare files, or removes them.
     pub(super) fn recycle_purged_segments(&self) -> io::Result<()> {
         let mut files = self.files.lock();
         let first_used = self.index.lock().first().map_or(u64::MAX, |first| first.segment.number);
         // The last segment stays even without entries, because it takes the next record.
         while files.segments.len() > 1 && files.segments[0].number < first_used {
             let segment = files.segments.pop_front().expect("there is more than one");
-            if files.spares.len() >= SPARES_MAX {
-                fs::remove_file(&segment.path)?;
-            } else {
-                // The suffix keeps the name apart from those of new spares, which have numbers of their own.
-                let path = self.directory.join(format!("{:016x}-used.spare", segment.number));
+            let is_reusable = files.reusable.remove(&segment.number);
+            if is_reusable && files.spares.len() < SPARES_MAX {
+                let path =
+                    self.directory.join(format!("{:016x}{USED_SPARE_SUFFIX}", segment.number));
                 fs::rename(&segment.path, &path)?;
                 files.spares.push(path);
+            } else {
+                fs::remove_file(&segment.path)?;
             }
         }
         sync_directory(&self.directory)
@@ -203,16 +226,18 @@ struct Listing {
     spares: Vec<PathBuf>,
 }
 
-/// Lists the files of the log, and removes the temporary files that a crash has left.
+/// Lists the files of the log. Removes the temporary files that a crash has left, and the used spares, in which an
+/// earlier release may have left stray markers.
 fn list_files(directory: &Path) -> io::Result<Listing> {
     let mut segment_numbers = Vec::new();
     let mut spares = Vec::new();
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
+        let is_used_spare = path.to_string_lossy().ends_with(USED_SPARE_SUFFIX);
         match path.extension().and_then(|extension| extension.to_str()) {
             Some("log") => segment_numbers.extend(file_number(&path)),
-            Some("spare") => spares.push(path),
-            Some("making") => fs::remove_file(&path)?,
+            Some("spare") if !is_used_spare => spares.push(path),
+            Some("spare" | "making") => fs::remove_file(&path)?,
             _ => {}
         }
     }
