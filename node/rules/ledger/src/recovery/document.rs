@@ -114,7 +114,8 @@ impl Document {
         self.round.as_ref().map(|round| &round.terms)
     }
 
-    /// The block, with the signatures so far. It does not verify them: [`Document::is_certified`] does.
+    /// The block, with the valid signatures so far: one invalid signature would spoil the certificate.
+    /// [`Document::is_certified`] says whether they suffice.
     ///
     /// # Errors
     /// When the document is damaged, or says something else than its block.
@@ -128,13 +129,15 @@ impl Document {
         }
         let unsigned_block = self.unsigned_block()?;
         let header = front(&unsigned_block)?;
+        let message = self.sign_bytes(&header);
         let mut signatures = Vec::new();
         for (index, validator) in (0..).zip(&self.validators) {
             let Some(signature) = find_signature(&self.signatures, validator) else { continue };
-            let bytes = signature.bytes();
-            let bytes =
-                bytes.ok_or_else(|| damaged("a signature is not 128 hexadecimal digits"))?;
-            signatures.push((index, bytes));
+            let Some(bytes) = signature.bytes() else { continue };
+            let claim = Claim { key: validator.member_key, message: &message, signature: bytes };
+            if signature::holds(&claim) {
+                signatures.push((index, bytes));
+            }
         }
         let is_next_block =
             header.chain == self.chain_id && self.height.0.checked_add(1) == Some(header.height.0);

@@ -110,7 +110,13 @@ fn signatures_are_made_with_member_keys_and_joined() {
     forged["signatures"][0]["signature"] = forged["signatures"][1]["signature"].clone();
     let mut forged: Document = serde_json::from_value(forged).unwrap();
     assert_eq!(forged.approved(), (2, 4));
-    assert!(accepted(&genesis, &forged).unwrap_err().contains("signature of validator"));
+    assert!(accepted(&genesis, &forged).unwrap_err().contains("2 of 4 voting power"));
+    let mut with_quorum = forged.clone();
+    with_quorum.sign(&member(2)).unwrap();
+    assert_eq!(accepted(&genesis, &with_quorum), Ok(()), "a false signature spoils no quorum");
+    let mut cut_short = serde_json::to_value(&with_quorum).unwrap();
+    cut_short["signatures"][0]["signature"] = "00".into();
+    assert_eq!(accepted(&genesis, &serde_json::from_value(cut_short).unwrap()), Ok(()));
     document.merge(forged.clone()).unwrap();
     forged.merge(read).unwrap();
     assert!(document.is_certified() && forged.is_certified(), "a false signature hides none");
