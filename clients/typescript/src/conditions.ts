@@ -37,6 +37,12 @@ export function canSpend(condition: Condition, keys: readonly PublicKey[]): bool
   return condition.of.filter((it) => canSpend(it, keys)).length >= condition.threshold
 }
 
+/** Whether the keys can spend in a way that includes the signature of `signer`. */
+export function canInclude(condition: Condition, keys: readonly PublicKey[], signer: PublicKey): boolean {
+  if (!canSpend(condition, keys)) return false
+  return typeof condition === 'string' ? condition === signer : condition.of.some((it) => canInclude(it, keys, signer))
+}
+
 export function detailsOf(condition: Condition, signatures?: Signatures): Details {
   if (typeof condition === 'string') {
     const signature = signatures?.get(condition)
@@ -66,9 +72,9 @@ export function uriOf(condition: Condition): string {
 /** The signatures must fulfil the condition. Of more than enough, that of `payer` stays. */
 export function fulfillmentOf(condition: Condition, signatures: Signatures, payer?: PublicKey): string {
   const kept = new Map(signatures)
-  for (const key of payer ? keysOf(condition) : []) {
+  for (const key of keysOf(condition)) {
     const others = [...kept.keys()].filter((it) => it !== key)
-    if (key !== payer && canSpend(condition, others)) kept.delete(key)
+    if (payer && canInclude(condition, others, payer)) kept.delete(key)
   }
   return base64urlnopad.encode(hex.decode(fulfilled(condition, kept)))
 }

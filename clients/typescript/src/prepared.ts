@@ -1,5 +1,6 @@
 import {
   allOf,
+  canInclude,
   canSpend,
   conditionOf,
   type Details,
@@ -93,10 +94,17 @@ export class Prepared {
   /** The keys that can add a signature that it lacks. */
   missing(): PublicKey[] {
     const open = this.#inputs.filter((it) => !canSpend(it.condition, [...it.signatures.keys()]))
-    const keys = new Set(open.flatMap((it) => keysOf(it.condition).filter((key) => !it.signatures.has(key))))
+    const keys = open.flatMap((it) => keysOf(it.condition).filter((key) => !it.signatures.has(key)))
+    return [...new Set([...keys, ...this.#missingForPayer()])]
+  }
+
+  #missingForPayer(): PublicKey[] {
     const payer = this.terms.idempotency?.payer
-    if (payer && !this.#inputs.some((it) => it.signatures.has(payer))) keys.add(payer)
-    return [...keys]
+    if (!payer || this.#inputs.some((it) => canInclude(it.condition, [...it.signatures.keys()], payer))) return []
+    const input = this.#inputs.find((it) => it.signatures.has(payer))
+    if (!input) return [payer]
+    // The payer has signed, but within a threshold that lacks signatures.
+    return keysOf(input.condition).filter((key) => !input.signatures.has(key))
   }
 
   /** Throws `SIGNATURE_MISSING` while signatures are missing. */

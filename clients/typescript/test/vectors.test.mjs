@@ -30,6 +30,19 @@ test('texts, keys and conditions equal the vectors', () => {
   }
 })
 
+test('the signature of a payer in an inner threshold stays', async () => {
+  const [payer, partner, director] = [1, 2, 3].map(() => SigningKey.generate())
+  const to = { threshold: 1, of: [{ threshold: 2, of: [payer.publicKey, partner.publicKey] }, director.publicKey] }
+  const asset = '07'.repeat(32)
+  const contents = { shares: [{ to: owner, amount: 1n }], terms: { idempotency: idempotencyKey(payer.publicKey, 'a') } }
+  const prepared = Prepared.transfer(asset, [{ to, output: { transaction_id: asset, output_index: 0 } }], contents)
+
+  await prepared.sign(payer, director)
+  assert.deepEqual(prepared.missing(), [partner.publicKey])
+  await prepared.sign(partner)
+  assert.ok(prepared.signed().isSignedBy(payer.publicKey))
+})
+
 test('what is not JSON is refused', () => {
   for (const value of [NaN, new Map(), [undefined], '\ud800', () => {}]) assert.throws(() => canonical({ value }))
   for (const text of ['01', '--1', '1.', '"1', '[1e]']) assert.throws(() => parseExact(text), SyntaxError)

@@ -58,6 +58,15 @@ def can_spend(condition: Condition, keys: Container[str]) -> bool:
     return sum(can_spend(it, keys) for it in condition.subconditions) >= condition.threshold
 
 
+def can_include(condition: Condition, keys: Container[str], signer: str) -> bool:
+    """Whether the keys can spend in a way that includes the signature of `signer`."""
+    if not can_spend(condition, keys):
+        return False
+    if isinstance(condition, str):
+        return condition == signer
+    return any(can_include(it, keys, signer) for it in condition.subconditions)
+
+
 def details(condition: Condition, signatures: Mapping[str, bytes]) -> Json:
     if isinstance(condition, str):
         fields = {"public_key": condition, "type": "ed25519-sha-256"}

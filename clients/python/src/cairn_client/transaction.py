@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, Self
 
 from . import conditions
 from .canonical import Json, canonical, checked_id, digest, parse
-from .conditions import Condition, all_of, can_spend, condition_of, details, keys_of
+from .conditions import Condition, all_of, can_include, can_spend, condition_of, details, keys_of
 from .errors import PaymentError
 from .keys import Signer, holds, is_in_memory
 
@@ -186,9 +186,17 @@ class Prepared(Body):
         for condition, signatures in self._inputs:
             if not can_spend(condition, signatures):
                 keys |= set(keys_of(condition)) - signatures.keys()
-        if self._payer and not any(self._payer in it for _, it in self._inputs):
-            keys.add(self._payer)
-        return keys
+        return keys | self._missing_for_payer()
+
+    def _missing_for_payer(self) -> set[str]:
+        payer = self._payer
+        if not payer or any(can_include(condition, keys, payer) for condition, keys in self._inputs):
+            return set()
+        for condition, signatures in self._inputs:
+            # The payer has signed, but within a threshold that lacks signatures.
+            if payer in signatures:
+                return set(keys_of(condition)) - signatures.keys()
+        return {payer}
 
     def signed(self) -> bytes:
         """The bytes to send, as often as needed."""
@@ -201,7 +209,7 @@ class Prepared(Body):
         # A fulfillment has no surplus signature, and that of the payer has to stay.
         kept = dict(signatures)
         for key in keys_of(condition):
-            if self._payer not in (None, key) and can_spend(condition, kept.keys() - {key}):
+            if self._payer and can_include(condition, kept.keys() - {key}, self._payer):
                 kept.pop(key, None)
         return conditions.fulfillment(condition, kept)
 

@@ -164,8 +164,8 @@ impl Prepared {
         Ok(())
     }
 
-    /// How many signatures the first unfinished input lacks, and the keys that can still sign it.
-    /// `None` when every input has enough, and the payer of an idempotency key has signed.
+    /// How many signatures the first unfinished input lacks at least, and the keys that can still sign it.
+    /// `None` when every input has enough, and the signature of an idempotency key's payer counts.
     pub fn missing(&self) -> Option<(usize, Vec<PublicKey>)> {
         for PreparedInput { condition, signatures, .. } in &self.inputs {
             let count = count_missing(condition, signatures);
@@ -176,8 +176,17 @@ impl Prepared {
             }
         }
         let payer = self.payer()?;
-        let has_signed = self.inputs.iter().any(|input| input.signatures.contains_key(&payer));
-        if has_signed { None } else { Some((1, vec![payer])) }
+        if self.inputs.iter().any(|input| can_include(&input.condition, &input.signatures, payer)) {
+            return None;
+        }
+        let Some(input) = self.inputs.iter().find(|input| input.signatures.contains_key(&payer))
+        else {
+            return Some((1, vec![payer]));
+        };
+        // The payer has signed, but within an inner threshold that lacks signatures.
+        let mut keys = input.condition.keys();
+        keys.retain(|key| !input.signatures.contains_key(key));
+        Some((1, keys))
     }
 
     /// The signed transaction; `None` while signatures are missing.
@@ -234,16 +243,31 @@ impl PreparedInput {
     /// other keys are dropped first.
     fn fulfillment(&self, payer: Option<PublicKey>) -> Option<Fulfillment> {
         let mut signatures = self.signatures.clone();
-        if let Some(payer) = payer {
+        if let Some(payer) = payer
+            && can_include(&self.condition, &signatures, payer)
+        {
             for key in self.condition.keys().into_iter().filter(|key| *key != payer) {
                 if let Some(signature) = signatures.remove(&key)
-                    && count_missing(&self.condition, &signatures) > 0
+                    && !can_include(&self.condition, &signatures, payer)
                 {
                     signatures.insert(key, signature);
                 }
             }
         }
         Fulfillment::with(&self.condition, &mut |key| signatures.get(key).copied())
+    }
+}
+
+/// Whether the signatures fulfil a condition in a way that includes the signature of `signer`.
+fn can_include(condition: &Condition, signatures: &Signatures, signer: PublicKey) -> bool {
+    if count_missing(condition, signatures) > 0 {
+        return false;
+    }
+    match condition {
+        Condition::Ed25519(key) => *key == signer,
+        Condition::Threshold { subconditions, .. } => {
+            subconditions.iter().any(|sub| can_include(sub, signatures, signer))
+        }
     }
 }
 
@@ -392,6 +416,29 @@ mod tests {
         first.combine(Prepared::read(respelled.as_bytes()).unwrap()).unwrap();
         assert_eq!(first.signed().unwrap(), signed);
         assert_eq!(first.combine(prepared(6)), Err(PreparedError::Different));
+    }
+
+    #[test]
+    fn the_signature_of_a_payer_in_an_inner_threshold_stays() {
+        let [payer, partner, director] = [key(1), key(2), key(3)];
+        let both = Condition::all_of(&[payer.public(), partner.public()]);
+        let subconditions = vec![both, Condition::Ed25519(director.public())];
+        let condition = Condition::Threshold { threshold: 1, subconditions };
+        let output = OutputReference { transaction: TransactionId([7; 32]), index: 0 };
+        let spends = [Spend { output, owners: condition.keys(), condition: condition.clone() }];
+        let metadata = serde_json::json!({"$cairn": {"idempotency": {"payer": payer.public()}}});
+        let to = [Share::to(key(4).public(), 1)];
+        let mut prepared =
+            build::prepare(TransactionId([7; 32]), &metadata.to_string(), &spends, &to).unwrap();
+
+        prepared.sign(&[&payer, &director]);
+        assert_eq!(prepared.missing(), Some((1, vec![partner.public()])));
+        prepared.sign(&[&partner]);
+        let mut needed = prepared.inputs[0].signatures.clone();
+        needed.remove(&director.public());
+        let expected = Fulfillment::with(&condition, &mut |key| needed.get(key).copied()).unwrap();
+        let signed = String::from_utf8(prepared.signed().unwrap()).unwrap();
+        assert!(signed.contains(&expected.to_text()), "{signed}");
     }
 
     #[test]
