@@ -5,7 +5,7 @@ use cairn_ledger::genesis::Genesis;
 use super::Outcome;
 use crate::{
     check::{Checked, Refusal, members_can_change},
-    condition::{ConditionStatus, ConditionType, Finding},
+    condition::{ConditionStatus, ConditionType, Finding, Reason},
     crd::{BlockchainCluster, BlockchainClusterSpec},
     health::Health,
     manifest::Kind,
@@ -65,6 +65,8 @@ impl<'a> ReportInput<'a> {
     pub(super) fn refused(&self, type_: ConditionType) -> Option<Finding> {
         let mut refusals = self.refusals();
         refusals.retain(|refusal| refusal.condition == type_);
+        // A volume that can still be saved comes first. `kubectl cairn fence` warns by this reason.
+        refusals.sort_by_key(|refusal| refusal.reason != Reason::VolumeTerminating);
         let reason = refusals.first()?.reason.clone();
         let messages: Vec<_> = refusals.iter().map(ToString::to_string).collect();
         Some(Finding::new(type_, ConditionStatus::False, reason, messages.join("; ")))

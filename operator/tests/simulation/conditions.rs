@@ -92,6 +92,9 @@ const TABLE: &[(EventFn, &str, &str, &str)] = &[
                                                     "StorageHealthy",          "False",   "VolumeForeignChain"),
     (|w| status_of_claim(w, "/metadata/deletionTimestamp", "2030-01-01T00:00:00Z"),
                                                     "StorageHealthy",          "False",   "VolumeTerminating"),
+    (|w| { w.objects.remove(&(Kind::PersistentVolumeClaim, "data-demo-alice".into()));
+           status_of_claim(w, "/metadata/deletionTimestamp", "2030-01-01T00:00:00Z") },
+                                                    "StorageHealthy",          "False",   "VolumeTerminating"),
     (|w| breaks(w, "bob", "full"),                  "StorageHealthy",          "False",   "DiskFull"),
     (|w| { w.objects.remove(&(Kind::PersistentVolumeClaim, "data-demo-bob".into())); },
                                                     "KeysAvailable",           "False",   "VolumeLost"),
