@@ -66,7 +66,7 @@ pub enum ProbeError {
     /// The pod's status has this text in place of an IP address.
     #[error("its pod's address {0:?} is invalid")]
     InvalidAddress(String),
-    /// No request was sent.
+    /// No request was sent, because the prober's semaphore is closed. Nothing closes it at present.
     #[error("the operator is shutting down")]
     ShuttingDown,
     /// The responses were not complete after this time.

@@ -22,8 +22,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const UNCONNECTED_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The number of requests without a response after which the next peer is asked.
 const UNANSWERED_MAX: usize = 3;
-/// The next peer is asked at once if a single request has failed after this long. It lies between the timeout of a
-/// request over the mesh (5 seconds) and that of an observer's request (10 seconds).
+/// The next peer is asked at once if a single request has failed after this long. That keeps an observer, whose
+/// requests time out after 10 seconds, from waiting [`UNANSWERED_MAX`] times for a silent peer. Requests over the mesh
+/// time out after 5 seconds, so a validator does ask that often.
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 
 /// Stores a peer's copy of a damaged block, or of consecutive absent ones. Their certificates are verified.

@@ -71,6 +71,8 @@ impl Prerequisite {
             Rule::ClassMismatch,
             Rule::SubjectUnknown,
             Rule::MoveUnproven,
+            // The transaction with the previous tally may be pending. It is no `Prerequisite` itself, so this helps
+            // only while another prerequisite is pending too.
             Rule::MoveTally,
         ];
         // The number of a refusal does not depend on the id in it.

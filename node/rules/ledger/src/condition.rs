@@ -141,7 +141,8 @@ impl Condition {
         subconditions.iter().try_for_each(Self::check_thresholds)
     }
 
-    /// Checks that no key occurs twice, so that no signature counts twice. [`Self::check`] does not include this.
+    /// Checks that no key occurs twice, so that no signature counts twice. [`Self::check`] does not include this,
+    /// because only the strict rules refuse an output with a repeated key. A new condition needs both checks.
     #[doc(hidden)]
     pub fn check_keys_once(&self) -> Result<(), ConditionError> {
         let mut keys = self.keys();

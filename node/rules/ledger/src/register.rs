@@ -137,7 +137,7 @@ pub struct Unchanged {
 pub struct Act {
     /// [`Power::Reassign`] or [`Power::Withdraw`].
     pub act: Power,
-    /// The owners of each spent output.
+    /// The keys of the former owner, who must own every spent output.
     pub from: Vec<PublicKey>,
 }
 
@@ -159,7 +159,8 @@ pub struct Handover {
     pub number: u32,
     /// The next custodian.
     pub custodian: PublicKey,
-    /// The transaction whose only output has the asset now. Owners need it to sign in place of the last custodian.
+    /// The transaction whose only output has the asset now. Owners need it to sign in place of the last custodian, and
+    /// so does a custodian once the asset has been transferred many times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owned_in: Option<TransactionId>,
 }

@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_false_count_allocates_no_memory() {
+    fn a_false_count_is_malformed() {
         let mut head = slot(&[]).encode(&CHAIN);
         // `rest` begins with the count and ends with the checksum, of four bytes each. Both are replaced below.
         let rest = head.split_off(HEADER_BYTES - 4);

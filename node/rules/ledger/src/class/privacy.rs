@@ -122,6 +122,8 @@ fn read_envelope(envelope: Field<'_>) -> Result<Vec<PublicKey>, Refusal> {
     if envelope.required("sealed")?.text()? != "cairn/1" {
         return Err(malformed());
     }
+    // `key_hash` is the hash of the key that all readers get. `check` is a MAC of the value, by which a signer
+    // recognises a repeated write. The ledger has neither key, and can check only their form.
     envelope.required("key_hash")?.hash::<Hash>()?;
     envelope.optional("check", |check| check.hash::<Hash>())?;
     if hex_size(envelope.required("ciphertext")?).is_none_or(|size| size < CIPHERTEXT_BYTES_MIN) {
