@@ -149,7 +149,8 @@ pub(crate) async fn apply(
 
 /// Whether `step` has to wait because the earlier step `refused` has failed. Everything waits for the creation of the
 /// genesis. A validator's StatefulSet and its restart wait for its configuration, and for missing objects without which
-/// its new pod would not start. A missing Certificate is an exception: it holds up only restarts.
+/// its new pod would not start. A missing Certificate holds up only restarts, which would stop a working pod. Applying
+/// a validator's StatefulSet replaces no pod, and a new pod waits until cert-manager has written the Secret.
 #[must_use]
 pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> bool {
     fn validator_of(manifest: &Manifest) -> Option<&str> {

@@ -112,8 +112,8 @@ pub(super) async fn exchange(
     Ok(Hello { index: proven, ..remote })
 }
 
-/// Compares only chain and version, for an inquiry or an observer. The sides may know different validators, and
-/// neither votes on such a connection.
+/// Compares only chain and version, for an observer or an *inquiry*: one request on a short connection of its own.
+/// The sides may know different validators, and neither votes on such a connection.
 pub(super) async fn exchange_without_index(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     hello: Hello,

@@ -142,7 +142,8 @@ impl Condition {
     }
 
     /// Checks that no key occurs twice, so that no signature counts twice. [`Self::check`] does not include this,
-    /// because only the strict rules refuse an output with a repeated key. A new condition needs both checks.
+    /// because an output imported from BigchainDB may repeat a key: only [`crate::json::Strictness::Strict`] refuses
+    /// that. A new condition needs both checks.
     #[doc(hidden)]
     pub fn check_keys_once(&self) -> Result<(), ConditionError> {
         let mut keys = self.keys();

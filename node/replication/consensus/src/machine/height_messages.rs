@@ -138,7 +138,8 @@ impl HeightMessages {
         }
     }
 
-    /// The bit set of the validators that signed a kept proposal or vote, or the round certificate.
+    /// The bit set of the validators that signed a kept proposal or vote, or the round certificate. They have begun
+    /// this height, and an idle validator joins them once they have more than a third of the power.
     pub(crate) fn signers(&self) -> u128 {
         let mut signers = 0;
         for round in self.rounds.values() {
