@@ -54,6 +54,7 @@ pub fn climb(leaf: Hash, index: u32, count: u32, path: &[Hash]) -> Option<Hash> 
     let mut position = index;
     let mut last = count - 1;
     while last > 0 {
+        // An odd position is a right child. A last node at an even position has no sibling, and moves up unchanged.
         if position % 2 == 1 {
             hash = hash_children(siblings.next()?, &hash);
         } else if position < last {

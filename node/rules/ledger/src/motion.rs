@@ -1,8 +1,9 @@
-//! Motions: what members elect against the will of another party. The votes name no version, so that party cannot
-//! void them by making a new one.
+//! Motions: changes to a class or a link that the members elect, also against the will of the class's administrators or
+//! authority, or of the linked ledger. The votes name no version of the class or link, so a new one does not void them.
 //!
-//! A member votes by a statement with the term `motion`. With the votes of more than two thirds of the power, the
-//! other party makes no further version, and a declaration with the same term carries the motion out.
+//! A member votes by a statement with the term `motion`. After the votes of more than two thirds of the power, a
+//! declaration with the same term carries the motion out. An elected closing or freeze already keeps the administrators
+//! or the linked ledger from making a further version; an elected replacement of the authority does not.
 
 use std::fmt;
 

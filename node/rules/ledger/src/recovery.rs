@@ -10,7 +10,7 @@
 //!
 //! 1. *Approval.* A member approves a [`Document`] through its validator, which first promises to
 //!    cast no ordinary vote at that height. When more than two thirds of the power have approved,
-//!    the other validators follow by themselves.
+//!    the other validators promise and approve too, without waiting for their members.
 //! 2. *Signature.* A validator whose member has approved signs the certificate when all validators have approved,
 //!    except those that the document leaves out by name. It is then locked on that block: see [`Promise`].
 //!

@@ -40,7 +40,7 @@ pub type Entry = (OutputReference, TransactionId);
 const ESCROW: u32 = 1 << 31;
 /// The first index of the pieces of a declaration's text.
 const TEXT: u32 = 3 << 30;
-/// The first index of the slots of [`crate::link`].
+/// The first index of the entries of links and moves. The position of a variant of `link::Slot` is added to it.
 pub(crate) const SLOTS: u32 = u32::MAX - 31;
 /// The created shares of an asset, or the class of an attestation.
 const DETAIL: u32 = u32::MAX - 3;
@@ -98,6 +98,7 @@ pub fn vote_key(policy: &str, member: &PublicKey) -> OutputReference {
     hashed(&[b"cairn/policy-vote/1", policy.as_bytes(), &member.0])
 }
 
+/// The key of a member's vote for erasures that are elected together. `parts` has a hash of the targets of each.
 pub(crate) fn erasure_vote_key(parts: &[Hash], member: &PublicKey) -> OutputReference {
     let parts: Vec<u8> = parts.iter().flat_map(|part| part.0).collect();
     hashed(&[b"cairn/erasure-vote/1", &parts, &member.0])

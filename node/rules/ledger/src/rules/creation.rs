@@ -184,6 +184,7 @@ impl Checker<'_, '_> {
         let rules = reserved.class_keys.and_then(|keys| self.registry.rules_at(view, keys.named));
         self.check_register_create(view, transaction, class, rules.as_deref())?;
         let restricts_data = class.data_schema.is_some() || !class.sealed.is_empty();
+        // An erased transaction has lost its data. The certificate of its block proves that the data passed.
         if restricts_data && !transaction.is_erased {
             let data = json::parse(&reserved.data, Strictness::Lenient).map_err(Refusal::Json)?;
             self.check_against_class(class, "asset.data", &data, class.data_schema.as_ref())?;

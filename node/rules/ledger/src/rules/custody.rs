@@ -41,6 +41,7 @@ impl Checker<'_, '_> {
         self.check_next_number(view, transaction, CUSTODY)?;
         let signers = Vec::from_iter(transaction.signers(FIRST_INPUT).copied());
         let owned = handover.owned_in.and_then(|id| self.unspent_share(view, asset, id));
+        // A series has no entry 0, so the first handover finds no custodian, and the owners must sign it.
         let previous = self.registry.get(view, Series::Handovers(asset).key(handover.number - 1));
         let custodian = previous.and_then(|previous| self.registry.custodian(view, previous));
         let has_custodian_signed = custodian.is_some_and(|key| signers.contains(&key));
