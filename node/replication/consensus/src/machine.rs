@@ -166,8 +166,8 @@ impl Machine {
         machine.with_turns(None)
     }
 
-    /// Shares the votes that were verified on arrival, so that the machine does not verify them again in its own
-    /// certificates. No effect depends on them.
+    /// Shares the votes that were verified on arrival, so that the voting rules do not verify them again in the
+    /// certificate that decides a height. No effect depends on them.
     ///
     /// # Panics
     /// When the votes are not of the machine's own validators.

@@ -1,7 +1,7 @@
 //! The reports that validators send each other every few seconds, and what follows from them
 //! ([`ReportedPeers`]): the time of the federation ([`Clocks`]), and which validators vote.
 //!
-//! The caller passes the time. `now` is the time since a fixed start by the machine's
+//! The caller passes the time. `now` is the time since a fixed start by this computer's
 //! monotonic clock, which cannot be set.
 
 mod clocks;

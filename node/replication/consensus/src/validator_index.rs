@@ -6,7 +6,7 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 
-/// The index of a member of a validator set. Only a lookup in the set makes one, and it is valid for
+/// The index of a validator in a validator set. Only a lookup in the set makes one, and it is valid for
 /// that set only.
 ///
 /// A [`Peer`] promises less: it is an address in the mesh, or an index that a message claims. *Guests*,

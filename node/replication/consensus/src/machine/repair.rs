@@ -15,7 +15,7 @@ use crate::{
 /// The number of validators that repeat messages of others at each status. Every validator repeats its own messages;
 /// those of others are needed when two validators cannot reach each other. These turns are independent of the relays of
 /// the direct path, which pass messages on as they arrive.
-const RELAYS: u64 = 4;
+const REPEATERS: u64 = 4;
 
 /// The time between two statuses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -205,12 +205,12 @@ impl Machine {
         }
     }
 
-    /// Whether this validator is the signer, or one of the [`RELAYS`] whose turn it is.
+    /// Whether this validator is the signer, or one of the [`REPEATERS`] whose turn it is.
     fn repeats_messages_of(&self, signer: Peer) -> bool {
         let count = self.set.validators().len() as u64;
         // A node that is no validator has no index, and takes the turns of the first one.
         let own_index = u64::from(self.me.map_or(0, |me| me.peer()));
         let turn = (own_index + self.statuses_sent) % count;
-        self.is_me(signer) || turn < RELAYS
+        self.is_me(signer) || turn < REPEATERS
     }
 }

@@ -18,8 +18,8 @@ const INVALID_CERTIFICATE: &str = "a signature in the certificate does not hold"
 /// Verifies that all signatures are valid and all signers are validators of the chain. It is called
 /// before a message is queued, so that invalid messages take no space in the queue.
 ///
-/// All messages for [`crate::machine::Input::Received`] must be verified here, because the
-/// voting rules do not verify signatures again.
+/// All messages for [`crate::machine::Input::Received`] must be verified here, because the voting rules count them
+/// without verifying their signatures. The rules verify only the certificate that decides a height.
 ///
 /// # Errors
 /// With the reason, for the log. The sender is at fault.

@@ -38,8 +38,8 @@ struct PeerClock {
     reading: Option<Reading>,
 }
 
-/// The clock of a peer relative to this machine's monotonic clock, so that changes of this
-/// machine's clock have no effect.
+/// The clock of a peer relative to this computer's monotonic clock, so that setting this
+/// computer's wall clock has no effect.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
     /// When the response arrived.
@@ -128,7 +128,7 @@ impl Clocks {
         }
     }
 
-    /// The time for a new block in Unix milliseconds. `own_ms` is the time of this machine's clock.
+    /// The time for a new block in Unix milliseconds. `own_ms` is the time of this computer's wall clock.
     pub fn block_time(&self, own_ms: u64, now: Duration) -> u64 {
         self.median_time(own_ms, now).unwrap_or(own_ms)
     }
