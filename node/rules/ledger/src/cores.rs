@@ -1,5 +1,6 @@
-//! Work on the shares of a list, which the caller may spread over several cores. The shares are the same
-//! on any number of cores, and so are the results.
+//! Work on a list, which the caller may spread over several cores. A *share* here is a run of consecutive items, and
+//! has nothing to do with the shares of an asset. The shares are the same on any number of cores, and so are the
+//! results.
 
 /// The items in a share. It is a power of two, so that a share of leaves is a subtree of their Merkle tree.
 pub const SHARE: usize = 256;

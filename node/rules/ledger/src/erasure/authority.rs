@@ -73,6 +73,8 @@ impl Request<'_> {
         let has_ended = |before: u64| before.saturating_add(1000 * seconds) <= self.time_ms;
         let version = registry.version(view, name);
         let current = registry.class(view, registry::class_key(name, version));
+        // The class exists, so its current version is absent only after a failed read or with an exceeded meter. The
+        // result of the check is discarded in both cases.
         let current = current.as_deref().unwrap_or(&own);
         if planted!(AnybodyErases) {
             return Ok(());

@@ -204,6 +204,7 @@ pub fn needs_protocol_4(transaction: &Parsed) -> bool {
 fn check_block(header: &Header) -> Result<(), Uncovered> {
     match header.federation {
         None => Err(Uncovered::Protocol1),
+        // The transactions of a recovery register new consensus keys.
         Some(_) if is_recovery(header) => Err(Uncovered::Governance),
         Some(_) => Ok(()),
     }

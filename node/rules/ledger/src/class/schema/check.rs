@@ -257,6 +257,8 @@ impl SchemaCheck<'_> {
         among: usize,
         longest: usize,
     ) -> Result<Option<String>, Exhausted> {
+        // The former count charges for the whole value, however little of it is written. The call of `take` pays for
+        // computing that size.
         if !self.budget.may_skip() {
             let size = size(value);
             self.budget.take_former(size)?;
@@ -351,6 +353,7 @@ impl SchemaCheck<'_> {
             self.budget.take_former(former_steps_for(name))?;
             self.budget.take(steps::of_search(name, members.len()))?;
         }
+        // The former count charges for all names at once. The call of `take` pays for computing that sum.
         if !self.budget.may_skip() {
             self.budget
                 .take_former(members.iter().map(|(name, _)| former_steps_for(name)).sum())?;
@@ -516,6 +519,7 @@ impl SchemaCheck<'_> {
     ) -> Checked {
         self.budget.take(2 * alternatives.len())?;
         let nodes = self.nodes;
+        // Every number counts as an integer here, so an alternative of type `integer` is a candidate for 1.5 too.
         let mut candidates =
             alternatives.iter().filter(|id| allows_type(&nodes[**id], value, true));
         match (candidates.next(), candidates.next()) {

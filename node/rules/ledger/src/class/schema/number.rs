@@ -35,6 +35,7 @@ impl Number {
     pub fn of_json(text: &str) -> Self {
         let canonical = Spelling::Python.of(text);
         let (digits, exponent) = canonical.split_once('e').unwrap_or((&canonical, "0"));
+        // Neither default is used for a parsed value, because the JSON parser refuses a fraction that fits no double.
         let mut number = Self::parse(digits).unwrap_or_default();
         if !number.digits.is_empty() {
             number.exponent += exponent.parse::<i64>().unwrap_or_default();

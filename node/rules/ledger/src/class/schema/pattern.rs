@@ -108,8 +108,8 @@ impl Matcher {
         Ok(tables.last().is_some_and(|whole| whole.contains(&true)))
     }
 
-    /// Adds the states that match an expression and then lead to `next`. Returns the first one. The states are added
-    /// from the last that is passed to the first.
+    /// Adds the states that match an expression and then lead to `next`. Returns the state at which a match
+    /// begins. Each state names its successor, so the parts are added in the reverse of the order in which they match.
     fn add(&mut self, expression: &Expression, next: StateId, is_backward: bool) -> StateId {
         match expression {
             Expression::Read(set) => self.push(State::Read { set: *set, next }),

@@ -129,7 +129,8 @@ struct SchemaReader<'r> {
     nodes: Vec<Node>,
     /// The node of each value, by [`identity`].
     ids: HashMap<usize, NodeId>,
-    /// The targets of references that are not read yet.
+    /// The targets of references that are not read yet. A loop reads them after the root, so a long chain of references
+    /// does not deepen the recursion.
     pending_targets: Vec<ReferenceTarget<'r>>,
     /// The states that further patterns may have.
     pattern_states: Steps,
@@ -443,6 +444,7 @@ impl SchemaReader<'_> {
         let pointer = percent_decode(fragment).ok_or_else(missing)?;
         let mut value = self.root;
         for token in pointer.split('/').skip(1) {
+            // An object on the way to the target may have an `$id` too, and may never be read as a schema.
             self.record_inner_id(value, &field.path);
             value = follow_token(value, token).ok_or_else(missing)?;
         }
