@@ -95,7 +95,8 @@ pub struct Federation {
     /// The observers. Empty before protocol 3.
     enrolments: Enrolments,
     /// The last block that changed more than `elections`, `proposals_restored` and `enrolments`. It is 0 until a block
-    /// of protocol 3 or later does so.
+    /// of protocol 3 or later does so. It serves only the hash: a validator that joins may skip the changes to those
+    /// three fields, and gets another hash if a peer leaves out any other change.
     since: Height,
     /// The validator that the last change removed.
     left: Option<Member>,
@@ -364,7 +365,8 @@ impl Federation {
             return None;
         }
         self.change_observers(height, transaction, before);
-        // After an election or an upgrade has concluded, the block's further proposals and votes are outdated.
+        // Once the block has changed a member key, a power or the protocol, its further proposals and votes are
+        // outdated. A new consensus key or address does not outdate a proposal.
         let is_current = self.has_electorate_of(&before.set) && self.protocol == before.protocol;
         match transaction.operation() {
             Operation::ValidatorElection if is_current => self.open_election(height, transaction),

@@ -44,7 +44,8 @@ pub const SCHEMA_STEPS_PER_BYTE: usize = 50;
 /// Maximum steps of one check against a schema, from protocol 5 on. A value of the maximum size has 45 for each byte.
 pub const SCHEMA_STEPS_MAX: usize = 3_000_000;
 
-/// Maximum steps of a batch, and so of a transaction or a group. Beside one check it has room for reading its class.
+/// Maximum steps of a batch, and so of a transaction or a group. It exceeds `SCHEMA_STEPS_MAX`, so that a transaction
+/// has room for reading its class beside one check against the schema.
 #[doc(hidden)]
 pub const BATCH_STEPS_MAX: usize = 4_000_000;
 

@@ -113,7 +113,8 @@ impl Federation {
         }
     }
 
-    /// Writes the fields that protocol 3 adds to elections.
+    /// Writes the fields that protocol 3 adds: the *tally* of each election, which is its `shares` and `approvers`,
+    /// and then `proposals_restored`. The tallies of links are unrelated.
     pub(super) fn write_tallies(&self, writer: &mut Writer) {
         for Election { shares, approvers, .. } in &self.elections {
             writer.u64(*shares).u32(length_u32(approvers.len()));

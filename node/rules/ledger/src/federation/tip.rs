@@ -103,6 +103,7 @@ impl FederationTip {
             Some(record) => self.with_record(record, height),
             None => self.clone(),
         };
+        // The extension stays zero, because the scores of the proposers are not known here: see `is_named`.
         let link = next.rules().changes_validators().then(|| self.link_to(&next, [0; 16]));
         (next, link)
     }

@@ -34,7 +34,8 @@ impl Delivery {
         arrivals.filter_map(Notice::record)
     }
 
-    /// Whether it brings a class. Its data says so, and readers of classes then need not decode other proofs.
+    /// Whether it brings a class. The flag `classes` in its `asset.data` must say the same, so that a reader that looks
+    /// for classes can skip other deliveries without decoding their proofs.
     pub fn has_classes(&self) -> bool {
         self.notices().any(|notice| matches!(notice, Notice::Class(_)))
     }
