@@ -49,9 +49,9 @@ pub(crate) enum RulesInput {
     Vote(SignedVote),
     /// A proposal with a verified signature.
     Proposal(SignedProposal),
-    /// A certificate with verified signatures.
+    /// The prevotes of a quorum for one block, with verified signatures.
     PolkaCertificate(PolkaCertificate),
-    /// A certificate with verified signatures.
+    /// Votes that allow a validator to enter or leave a round, with verified signatures.
     RoundCertificate(RoundCertificate),
     /// The header that this validator proposes. Its body is durable here.
     Propose {

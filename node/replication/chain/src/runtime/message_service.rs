@@ -1,8 +1,8 @@
 //! Receives proposals, votes and statuses, and the notes of the direct path. Verifies them, and queues them for the
 //! chain.
 //!
-//! The table shows what one lying peer gains by each kind of message. A guest gains nothing: the verifier drops
-//! its messages, and the direct path ignores its notes.
+//! The table shows what one lying peer gains by each kind of message. A *guest*, which follows the chain without
+//! being a validator, gains nothing: the verifier drops its messages, and the direct path ignores its notes.
 //!
 //! | message | gain |
 //! |---|---|

@@ -43,6 +43,7 @@ impl Service for RequestService {
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
         let answer = match Request::decode(&request)? {
             Request::CertifiedHeader(height) => self.answer_header(from, height).await?,
+            // A former member may ask only for a header, to learn whether a recovery has abandoned its branch.
             _ if from == FORMER_MEMBER => return Err(RequestError::FormerMember.into()),
             Request::BlocksFrom(height) => self.answer_blocks(height).await?,
             Request::Body(block) => bodies::answer(&self.bodies, &block)?,
@@ -82,10 +83,10 @@ impl RequestService {
         Ok(answer?)
     }
 
-    async fn answer_blocks(&self, from: Height) -> Result<Bytes, RequestError> {
+    async fn answer_blocks(&self, first_height: Height) -> Result<Bytes, RequestError> {
         let store = self.store.clone();
         let founders = self.history.epoch().set.founders();
-        let task = spawn_blocking(move || blocks::answer(&*store, from, founders));
+        let task = spawn_blocking(move || blocks::answer(&*store, first_height, founders));
         task.await.map_err(|_| RequestError::BlocksTaskFailed)?
     }
 

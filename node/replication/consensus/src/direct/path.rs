@@ -403,7 +403,7 @@ impl DirectPath {
         self.pool.admitted()
     }
 
-    /// Handles a stored block. Returns the ending of each batch that has left the pool.
+    /// Handles a stored block. Returns the ending of each batch of the pool that is in the block or has expired.
     pub fn apply_block(&mut self, height: Height, body: &Body, now: Duration) -> Vec<Ending> {
         self.contents.stop_waiting();
         self.relays.forget_before(height);

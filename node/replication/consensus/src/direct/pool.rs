@@ -176,12 +176,12 @@ impl Pool {
     }
 
     /// Whether another batch of an origin fits. The room is larger than the origin's window, because this
-    /// validator may be behind the origin, and so still hold batches that the origin has seen in a block. A
-    /// batch that a proposal names may take the room of one more block. So may a new batch of this validator, for which
-    /// the caller sets `is_proposed` too.
-    fn has_room(&self, origin: Peer, is_proposed: bool) -> bool {
+    /// validator may be behind the origin, and so still hold batches that the origin has seen in a block. With
+    /// `has_extra_room`, the room is one block larger. The caller sets it for a batch that a proposal names, and for a
+    /// new batch of this validator.
+    fn has_room(&self, origin: Peer, has_extra_room: bool) -> bool {
         let Some(queue) = self.queues.get(usize::from(origin)) else { return false };
-        let extra_blocks = usize::from(is_proposed);
+        let extra_blocks = usize::from(has_extra_room);
         queue.load < 2 * self.limits.window + extra_blocks * BLOCK_BYTES_MAX
             && queue.entries.len() < 4 * Limits::WINDOW_BATCHES + extra_blocks * BLOCK_BATCHES_MAX
     }
@@ -240,11 +240,11 @@ impl Pool {
     }
 
     /// Adds a batch, and returns whether it did. It does not if the batch is here already, is in a block, is too old
-    /// or too early, or has no room.
+    /// or too early, or has no room. `has_room` explains `has_extra_room`.
     pub(crate) fn offer(
         &mut self,
         batch: &Arc<SignedBatch>,
-        is_proposed: bool,
+        has_extra_room: bool,
         now: Duration,
     ) -> bool {
         let id = batch.id();
@@ -261,13 +261,13 @@ impl Pool {
             origin != self.me && height.0 > self.tip.0.saturating_add(LIFETIME.into());
         // Only a current batch displaces early ones.
         while height <= self.tip
-            && !self.has_room(origin, is_proposed)
+            && !self.has_room(origin, has_extra_room)
             && let Some(early) = self.last_early_batch(origin)
         {
             self.remove(&early);
         }
         // Such a batch is not remembered as refused, because it may be asked for and taken later.
-        if is_too_early || !self.has_room(origin, is_proposed) {
+        if is_too_early || !self.has_room(origin, has_extra_room) {
             return false;
         }
         let log_position = self.early_references.get(&id).copied();
@@ -373,7 +373,8 @@ impl Pool {
         self.queues[usize::from(origin)].entries.values().map(|entry| &entry.batch)
     }
 
-    /// Removes the batches that a stored block has, and those that have expired with it.
+    /// Removes and returns the batches that a stored block has, and those that have expired with it. Any other batch
+    /// that was held only for a vote is removed too, but is not returned.
     pub(crate) fn apply_block(
         &mut self,
         height: Height,
