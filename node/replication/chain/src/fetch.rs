@@ -14,12 +14,12 @@ use crate::requests::{CertifiedHeader, Request, SnapshotRequest, decode_blocks};
 
 const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
 
-/// The number of blocks in a request of a caller that needs many. An observer takes a request for exactly this number
-/// for that of a repair, and gives it a shorter timeout.
+/// The number of blocks in a request of a caller that needs many. An observer's `BlockSource` recognises the requests
+/// of a repair by exactly this number, and gives them a shorter timeout.
 pub const MANY_BLOCKS: u16 = 256;
 
 /// The timeout of the requests over the mesh that a peer answers quickly. A [`SnapshotRequest::Offer`] is only a few
-/// numbers, and of blocks the peer reads only as many as it can send in time.
+/// numbers, and a peer limits the time for which it reads the blocks of one response.
 const QUICK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of any other request over the mesh.
 const SLOW_TIMEOUT: Duration = Duration::from_secs(20);

@@ -2,9 +2,9 @@
 //! validator signs once for each height and round, also across a crash.
 //!
 //! The file has two *slots*, which are written in turn and hold the signing state, and then the *records* of one
-//! height. The *floor* is the first height at which the key may sign. A *generation* is the records since the journal
-//! last dropped them. A slot *attests* records by stating how many of their bytes were synced. Each record
-//! has a *stamp* with its generation, its height, and the size that was synced before it.
+//! height. The *floor* is the first height at which the key may sign; the heights below it are *closed*. A *generation*
+//! is the records since the journal last dropped them. A slot *attests* records by stating how many of their bytes were
+//! synced. Each record has a *stamp* with its generation, its height, and the size that was synced before it.
 //!
 //! The chain appends the inputs of the voting rules, each own signature together with the
 //! input that led to it. While [`Journal::must_sync`], it calls [`Journal::sync`] before anything leaves the process.

@@ -119,8 +119,8 @@ impl<H: Host> Chain<H> {
     fn handle_peer_event(&mut self, event: PeerEvent) {
         match event {
             PeerEvent::Connected(peer) => {
-                // `runtime/peer_reports.rs` records the connection in `reports`. That drops the peer's old report, so
-                // it must happen before that module asks for a new one.
+                // `runtime/peer_reports.rs` records the connection in `reports`, and then asks the peer for a report.
+                // Recording drops the peer's last report, so doing it here could drop the new one.
                 self.connected.insert(peer);
                 self.queue_input(Input::PeerConnected(peer));
             }

@@ -54,7 +54,8 @@ impl MessageVerifier {
         let is_validator = ValidatorIndex::from_peer(self.verified.set(), from).is_some();
         let mut valid = Vec::new();
         match message {
-            // A vote that comes from its signer may wait, so that several are verified together.
+            // A vote that comes from its signer may wait, so that several are verified together. The vote of a sender
+            // that is no validator goes to `verify`, which refuses every message of such a sender.
             Message::Vote(vote) if is_validator && vote.validator == from => {
                 self.waiting.lock().push(vote);
             }

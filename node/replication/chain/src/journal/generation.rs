@@ -9,8 +9,9 @@ use cairn_base::clock::random;
 /// Secret numbers are at least this. Journals of earlier programs count from 1, and get one with their next generation.
 pub(super) const SECRET_MIN: u64 = 1 << 62;
 
-/// A crash or damage can lose the slots of as many generations as a node stores blocks without a signature. A guess
-/// falls into this distance once in 2^34 times.
+/// How far the generation of a believed stamp may be ahead of the slot's. Each stored block begins a generation without
+/// a sync, so a node that stores many blocks without signing can lose the slots of all of them in a crash. A client's
+/// guess falls into this distance once in 2^34 times.
 const AHEAD_MAX: u64 = 1 << 28;
 
 /// A random number from [`SECRET_MIN`] up to twice that, so that counting on never overflows.

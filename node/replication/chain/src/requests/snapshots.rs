@@ -18,10 +18,12 @@ pub enum SnapshotRequest {
     Offer,
     /// The first block after this height that changed the federation, or else the last change.
     ChangeAfter(Height),
-    /// As [`SnapshotRequest::ChangeAfter`], but skips the blocks that changed only elections, unless such a block is
-    /// the last change. The answer has the elections that were open before the block, behind their length, and then the
-    /// block. The elections are empty unless a skipped block lies between this step and the one before. The answer has
-    /// no bytes if no change follows the height. From protocol 3 on.
+    /// The first *step* after this height. The steps are the blocks that changed more of the federation than its open
+    /// elections and observers, and the last change of any kind. From protocol 3 on.
+    ///
+    /// The answer has the elections that were open before the block, behind their length, and then the block. The
+    /// elections are empty unless another change lies between this step and the one before. The answer has no bytes if
+    /// no change follows the height.
     StepAfter(Height),
     /// A chunk of the snapshot after a block; no bytes if it would be too large.
     Chunk(Height, IdRange),
@@ -170,8 +172,8 @@ pub fn answer_snapshot(
             Ok(StoredRange::read_from_store(store, history, at_most)?.encode())
         }
         SnapshotRequest::ChangeAfter(after) => {
-            // The history has copies of the changes whose blocks are pruned. If none of these follows `after`, the
-            // search begins behind the pruned blocks.
+            // Pruning first copies every change into the history, but a later change may have no copy. So a copy is
+            // used only if its block is pruned. Otherwise the search begins behind the pruned blocks.
             let pruned_to = store.pruned_to();
             let height = match history.copy_after(after) {
                 Some(copied) if copied <= pruned_to => copied,
