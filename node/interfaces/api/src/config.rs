@@ -433,7 +433,7 @@ fn check_range(
     }
 }
 
-/// The value of a field in seconds, which must be at most a day, or else its default.
+/// The value of a field in seconds, which must be from one second to one day, or else its default.
 fn check_seconds(field: &str, seconds: Option<u64>, default: Duration) -> Result<Duration, String> {
     match seconds {
         None => Ok(default),

@@ -150,18 +150,22 @@ pub enum ApiError {
     IndexBehind { wanted: Height, reached: Height },
     #[error("this validator may be behind the others: {0}; try again in 1 s, or ask another one")]
     NotCurrent(String),
+    /// The request needs a key or token and has none, or its `Authorization` has another scheme than `Bearer`.
     #[error("{0}")]
     Unauthorized(&'static str),
+    /// The request has an API key or a token that is not valid.
     #[error("{0}")]
     BadToken(&'static str),
     #[error("the keys of the token's issuer cannot be fetched; try again in {RETRY_ISSUER_S} s")]
     IssuerUnreachable,
     #[error("no result within {0} s; the request may still be executed")]
     RequestTimeout(u64),
+    /// The key or token is valid, but lacks the right that the request needs.
     #[error("{0}")]
     Forbidden(&'static str),
     #[error("too many requests; try again in {retry_after_s} s")]
     RateLimited { retry_after_s: u64 },
+    /// The request asks for more than a limit allows, such as a result that is too large.
     #[error("{0}")]
     TooMuch(String),
     #[error("there is no parameter `{name}` here: known are {known}")]

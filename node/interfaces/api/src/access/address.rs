@@ -63,8 +63,8 @@ impl Network {
     }
 }
 
-/// The last address in `X-Forwarded-For` that is not a trusted proxy's. Clients can forge
-/// everything before it.
+/// The address of `peer`, unless that is a trusted proxy. Then it is the last address in `X-Forwarded-For` that is not
+/// a trusted proxy's, because clients can forge everything before it; if all are trusted, it is the first.
 pub(super) fn client_address(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> IpAddr {
     let is_trusted = |address: IpAddr| proxies.iter().any(|network| network.contains(address));
     let mut client = peer.to_canonical();

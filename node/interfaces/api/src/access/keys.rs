@@ -89,7 +89,8 @@ impl Keys {
         }
     }
 
-    /// `why` says why the file is invalid.
+    /// Replaces the keys with the valid entries of the file, which is invalid for the reason `why`. A file that cannot
+    /// be read, such as a deleted one, leaves the keys as they were.
     fn keep_valid_entries(&self, why: &str) {
         let Ok(text) = salvage::read_lossy(&self.path) else {
             tracing::warn!(target: LOG_TARGET, why, "the API keys stay as they were");
