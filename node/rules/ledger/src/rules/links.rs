@@ -140,6 +140,8 @@ impl Checker<'_, '_> {
         if source.is_some() {
             self.check_class_is_shared(view, key, "metadata.$cairn.class")?;
         }
+        // A shard sees only its own unique values, so one shard creates all assets of such a class. That is the class's
+        // `home`, by default the first shard. On the first shard itself, `source` is `None`.
         if !class.unique.is_empty()
             && let Some(home) = class.home.or(source)
             && Some(home) != self.electorate.chain()

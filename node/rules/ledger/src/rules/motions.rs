@@ -1,8 +1,8 @@
 //! The rules for [motions](crate::motion), by which the members close a class, replace its authority or freeze a link.
 //!
-//! Two kinds of CREATE have the term `motion`. A member's *vote* declares nothing. After enough votes, a *declaration*
-//! of the next version of the class or the link carries the motion out. The same functions check both, and return early
-//! for a vote.
+//! Two kinds of CREATE have the term `motion`. A member's *vote* is a statement: it has the term `about`, and declares
+//! nothing. After enough votes, a *declaration* of the next version of the class or the link carries the motion out.
+//! The same functions check both, and return early for a vote.
 
 use super::{Checker, View, versions::unknown_class};
 use crate::{
@@ -98,6 +98,7 @@ impl Checker<'_, '_> {
             version,
             issuers: Vec::new(),
             administrators: Vec::new(),
+            // The parser gives this threshold to a class without administrators. No signers reach it.
             threshold: 1,
             ..(*current).clone()
         };

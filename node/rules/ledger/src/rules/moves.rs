@@ -85,6 +85,8 @@ impl Checker<'_, '_> {
             && !record.goes_home()
         {
             self.check_cap(view, &link, record, cap)?;
+            // A move is *counted* if its lock has a tally. Otherwise the tallies lack its shares until its settlement,
+            // and further locks could exceed the cap meanwhile.
             if !record.counted {
                 return Err(
                     Rule::MoveTally.at(LOCK, "lacks `tally`, which a link with a cap needs")
@@ -218,8 +220,8 @@ impl Checker<'_, '_> {
             self.check_proven(view, &link, payout, REFUND)?;
         }
         self.check_tallies(view, refund, REFUND)?;
-        // A move is *counted* if its lock has a tally. Its shares are then in the balance before they arrive. So a
-        // dishonest ledger could send them home and also report the move as expired, and they would be paid out twice.
+        // The lock of a counted move has a tally, so its shares are in the balance before they arrive. A dishonest
+        // ledger could thus send them home and also report the move as expired, and they would be paid out twice.
         if record.counted {
             self.check_balance(view, record, REFUND)?;
         }

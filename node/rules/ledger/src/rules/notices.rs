@@ -81,6 +81,8 @@ impl Checker<'_, '_> {
                 let why = format_args!("has a class or a policy, which do not come from `{name}`");
                 return Err(Rule::LinkMismatch.at(PROOF, why));
             }
+            // Only a delivery writes `Slot::Carried`, so a version that this chain has declared itself does not count
+            // as the previous one.
             let follows_previous = previous.is_none_or(|previous| {
                 let carried_key = Slot::Carried.key(previous.transaction.0);
                 self.own_or_stored_entry(view, transaction, carried_key).is_some()

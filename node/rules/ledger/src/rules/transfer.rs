@@ -113,6 +113,8 @@ impl Checker<'_, '_> {
         rows: &[&OutputRow],
     ) -> Result<(), Refusal> {
         let mut kind = self.registry.kind(view, transaction.asset());
+        // An asset without a class is checked too if the TRANSFER has terms of a register, so that the terms `revision`
+        // and `accept` are refused for it.
         if self.electorate.rules().has_registers()
             && (matches!(kind, Kind::OfClass(_)) || transaction.register_terms().is_some())
             && let Some(class) = self.check_register_transfer(view, transaction, rows)?
