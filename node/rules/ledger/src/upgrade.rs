@@ -118,7 +118,7 @@ impl Upgrade {
     /// Unlike an approval, it need not be an attestation: the rules let a member make this CREATE without a class.
     pub fn transaction(&self, height: Height, member: &dyn Sign) -> Vec<u8> {
         let data = serde_json::to_string(self).expect("these fields always serialise");
-        sign_statement(&data, &format!(r#"{{"height":{height}}}"#), member)
+        sign_create(&data, &format!(r#"{{"height":{height}}}"#), member)
     }
 }
 
@@ -134,7 +134,7 @@ pub fn approval_on(current: Protocol, chain: ChainId, protocol: u16, member: &dy
     let data = format!(r#"{{"approves_protocol":{protocol},"chain_id":"{chain}"}}"#);
     let about = current.has_terms().then(|| Subject::Key(member.public()));
     let metadata = Terms { about, ..Terms::default() }.add_to("null").expect("null is JSON");
-    sign_statement(&data, &metadata, &Deterministic(member))
+    sign_create(&data, &metadata, &Deterministic(member))
 }
 
 /// Signs without the random bytes that a key may add to its signatures, so that an approval always has the same id.
@@ -150,7 +150,7 @@ impl Sign for Deterministic<'_> {
     }
 }
 
-fn sign_statement(data: &str, metadata: &str, member: &dyn Sign) -> Vec<u8> {
+fn sign_create(data: &str, metadata: &str, member: &dyn Sign) -> Vec<u8> {
     build::statement(data, metadata, member)
         .expect("the consents of 128 validators fit into a transaction")
 }

@@ -163,15 +163,15 @@ impl Certificate {
     /// is the lowest bit of the first byte), and the signatures in index order.
     ///
     /// # Panics
-    /// When a signer is not below `validators`, or the indexes do not ascend. Neither is possible
+    /// When a signer is not below `validator_count`, or the indexes do not ascend. Neither is possible
     /// for a certificate that verifies.
-    pub fn encode(&self, validators: usize) -> Vec<u8> {
-        let mut bitmap = vec![0_u8; validators.div_ceil(8)];
+    pub fn encode(&self, validator_count: usize) -> Vec<u8> {
+        let mut bitmap = vec![0_u8; validator_count.div_ceil(8)];
         let mut lowest_allowed = 0;
         for (index, _) in &self.signatures {
             let index = usize::from(*index);
             assert!(
-                (lowest_allowed..validators).contains(&index),
+                (lowest_allowed..validator_count).contains(&index),
                 "signers are validators in ascending order"
             );
             lowest_allowed = index + 1;
@@ -188,20 +188,23 @@ impl Certificate {
     /// surplus or missing signatures are malformed.
     ///
     /// # Panics
-    /// When `validators` is more than [`VALIDATORS_MAX`]; no chain has more.
-    pub fn decode(bytes: &[u8], validators: usize) -> Result<Self, DecodeError> {
-        assert!(validators <= VALIDATORS_MAX, "a chain has at most {VALIDATORS_MAX} validators");
+    /// When `validator_count` is more than [`VALIDATORS_MAX`]; no chain has more.
+    pub fn decode(bytes: &[u8], validator_count: usize) -> Result<Self, DecodeError> {
+        assert!(
+            validator_count <= VALIDATORS_MAX,
+            "a chain has at most {VALIDATORS_MAX} validators"
+        );
         let mut reader = Reader::new("certificate", bytes);
         let height = Height(reader.u64()?);
         let round = reader.u32()?;
         let block = BlockId(reader.array()?);
-        let bitmap = reader.raw(validators.div_ceil(8))?;
+        let bitmap = reader.raw(validator_count.div_ceil(8))?;
         let is_set = |index: usize| bitmap[index / 8] & (1 << (index % 8)) != 0;
-        if (validators..8 * bitmap.len()).any(is_set) {
+        if (validator_count..8 * bitmap.len()).any(is_set) {
             return Err(reader.malformed());
         }
         let mut signatures = Vec::new();
-        for index in (0..validators).filter(|index| is_set(*index)) {
+        for index in (0..validator_count).filter(|index| is_set(*index)) {
             let index = u16::try_from(index).expect("VALIDATORS_MAX fits into 16 bits");
             signatures.push((index, reader.array()?));
         }

@@ -31,7 +31,7 @@
 //! * `exists` holds for any value except `null`. An object counts as a value, an empty array does
 //!   not.
 //!
-//! A text has at most [`FILTER_BYTES_MAX`] bytes, [`COMPARISONS_MAX`] conditions and
+//! A text has at most [`FILTER_BYTES_MAX`] bytes, [`COMPARISONS_MAX`] comparisons and
 //! [`NESTING_MAX`] levels of `not` and `(`.
 
 mod comparison;

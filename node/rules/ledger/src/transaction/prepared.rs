@@ -165,7 +165,7 @@ impl Prepared {
     }
 
     /// How many signatures the first unfinished input lacks at least, and the keys that can still sign it.
-    /// `None` when every input has enough, and the signature of an idempotency key's payer counts.
+    /// `None` when every input has enough and, with an idempotency key, a fulfillment can have its payer's signature.
     pub fn missing(&self) -> Option<(usize, Vec<PublicKey>)> {
         for PreparedInput { condition, signatures, .. } in &self.inputs {
             let count = count_missing(condition, signatures);
@@ -224,7 +224,8 @@ impl Prepared {
         json::parse(&self.text, Strictness::Strict).expect("canonical text is JSON")
     }
 
-    /// The message that the owners of each input sign.
+    /// The message that the owners of each input sign. It covers the canonical spelling of numbers, although `text`
+    /// keeps them as they were written.
     fn messages(&self) -> Vec<[u8; 32]> {
         let signing = Canonical::new(&self.to_value()).hash().signing;
         signed_messages(self.inputs.iter().map(|input| signing.for_input(input.spends)))

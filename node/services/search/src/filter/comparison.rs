@@ -45,7 +45,7 @@ pub(crate) enum Limit {
     Text(String),
 }
 
-/// The literal of `=`.
+/// The literal of `=`. The parser also reads the literal of any other operator into this type first.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Scalar {
     Null,

@@ -276,7 +276,8 @@ impl Reserved {
 
 #[doc(hidden)]
 impl Parsed {
-    /// The keys of the entries which say that it is a revision of its record, and which unique values it has.
+    /// The registry keys that the CREATE or a later revision of a record takes: one for each of its unique values, and
+    /// one for its number among the revisions. Other transactions have none.
     pub fn revision_keys(&self) -> Vec<OutputReference> {
         let Some(reserved) = self.reserved() else { return Vec::new() };
         let Some(number) = self.register_terms().and_then(RegisterTerms::revision_number) else {
