@@ -92,9 +92,10 @@ impl World {
         let mempool = Mempool::start_with(Some(log), limits, Arc::clone(&metrics), lookup);
         let signers = Arc::clone(&federation);
         let blocks = Arc::clone(&store);
-        let pending = Arc::downgrade(&mempool);
+        // The mempool owns the log, which owns this closure. A strong reference would form a cycle.
+        let weak_mempool = Arc::downgrade(&mempool);
         order.script.lock().decide = Some(Arc::new(move |batch| {
-            decide(batch, &signers, &blocks, &pending.upgrade().unwrap())
+            decide(batch, &signers, &blocks, &weak_mempool.upgrade().unwrap())
         }));
         let query = Query::new(Arc::clone(&store) as Arc<dyn Store>, genesis);
         let query = Arc::new(query.with_list_max(LIST_MAX));
@@ -245,6 +246,7 @@ impl KeyFile {
     pub fn new(test: &str) -> Self {
         let reader = generate_key("reader");
         let writer = generate_key("writer");
+        // A generated line is `name = { sha256 = "…" }` and gives all rights, so the reader's gets a field `rights`.
         let reader_line = reader.line.replace(" }", ", rights = ['read'] }");
         let name = format!("cairn-access-{test}-{}", std::process::id());
         let path = std::env::temp_dir().join(name);

@@ -1,7 +1,8 @@
 //! Turns a failure into an HTTP response.
 //!
-//! API v1 responds like BigchainDB 2.2.2: `{"message":"…","status":400}`, and `{"message":{"mode":"…"}}` for
-//! parameters. API v2 responds with `application/problem+json` and a stable `code`. Both have the same headers.
+//! API v1 responds like BigchainDB 2.2.2: `{"message":"…","status":400}`, and `{"message":{"mode":"…"}}` for an invalid
+//! parameter such as `mode`. API v2 responds with `application/problem+json` and a stable `code`. Both have the same
+//! headers.
 
 use axum::{
     Json,

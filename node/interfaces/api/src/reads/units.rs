@@ -26,8 +26,8 @@ pub(crate) fn may_add_fields(api: &Api, needs_same_bytes: bool) -> bool {
 
 /// Adds the decimal places of its asset to each item. An item for which `asset_of` returns `None` gets none.
 ///
-/// It reads the kinds of all assets together, and each class once. It needs no height, because the decimal places of a
-/// class never change.
+/// It looks up the classes of all assets together, and reads each class once. It needs no height, because the decimal
+/// places of a class never change.
 pub(crate) fn add_decimals<T>(
     query: &Query,
     items: Vec<T>,

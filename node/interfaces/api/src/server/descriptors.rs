@@ -44,6 +44,7 @@ fn highest_soft_limit(soft: Option<u64>, hard: Option<u64>) -> Option<u64> {
 fn possible_connections(wanted_connections: usize, descriptors: usize) -> usize {
     // With a low limit, only a quarter is reserved for the rest of the process.
     let reserved = RESERVED_DESCRIPTORS.min(descriptors / 4);
+    // At least one connection is allowed, so that a lack of descriptors makes `accept` fail and warn.
     wanted_connections.min(descriptors - reserved).max(1)
 }
 

@@ -167,6 +167,7 @@ impl Drop for Socket {
             && let Some(sender) = sender
             && let Some(transport) = transport
         {
+            // The receiver is gone after an eviction, or when the server stops. The connection then closes at once.
             let _ = sender.send(transport);
         }
     }
@@ -213,6 +214,7 @@ impl AsyncWrite for Socket {
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         ready!(self.write_replacement(cx))?;
+        // hyper's response to an invalid head has no body, so it is a single slice.
         if let [bytes] = slices
             && self.try_replace(bytes)
         {

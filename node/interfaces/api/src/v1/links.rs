@@ -45,11 +45,12 @@ pub async fn root(State(api): ApiState, request: Request) -> Response {
     }))
 }
 
-/// `GET /api/v1`.
+/// `GET /api/v1`. Its paths leave out `/api/v1`, as in BigchainDB.
 pub(super) async fn index(State(api): ApiState, request: Request) -> Response {
     uncached_json(route_links("/", &streams_url(&api.settings, &request)))
 }
 
+/// BigchainDB writes only the link `validators` without a trailing slash, so this function does too.
 fn route_links(prefix: &str, streams: &str) -> Value {
     let docs = "https://docs.bigchaindb.com/projects/server/en/v";
     json!({
