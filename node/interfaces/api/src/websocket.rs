@@ -78,7 +78,7 @@ fn is_too_long(error: &axum::Error) -> bool {
 
 /// Why a stream ended.
 enum StreamEnd {
-    /// The client closed it or disconnected.
+    /// The client closed it or disconnected. A write that fails before its timeout counts as this too.
     Disconnected,
     /// This server serves no streams any more, for this reason.
     Stopping(&'static str),

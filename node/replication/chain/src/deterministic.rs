@@ -143,7 +143,7 @@ impl<H: Host> Chain<H> {
         let (signing, key) = SigningState::new(role, &mut start);
         let path = Path::new(&start, me);
         let ChainStart { history, set, tip, executor, clock, metrics, .. } = start;
-        // The previous chain of this process may have reported a duplicate.
+        // The previous chain of this process may have reported that another process runs as this validator.
         metrics.duplicate_identity.set(0);
 
         // The verifier and the machine share this record, so that the machine does not verify a vote again.

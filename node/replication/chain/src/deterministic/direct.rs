@@ -97,7 +97,8 @@ impl<H: Host> Chain<H> {
         };
         // The header carries the scores of the proposers, which every protocol with the direct path has.
         let extension = self.machine.extension_for(me.peer()).unwrap_or_default();
-        // If the transactions take more steps than a block may, the direct path selects again with fewer.
+        // The work of checking transactions is counted in steps (`cairn_ledger::work`). If the block exceeds its limit
+        // of steps, the direct path selects again with fewer transactions.
         let header = loop {
             let draft = BlockDraft {
                 candidates: mem::take(&mut selection.candidates),

@@ -1,4 +1,5 @@
-//! Runs the effects of the machine. Syncs the journal before a message follows an own signature.
+//! Runs the effects of the machine. A message of the machine leaves only after this validator's signatures are synced
+//! to the journal.
 //!
 //! An [`Effect`] is something that the voting protocol wants done and cannot do itself. A `planted!` condition is false
 //! in a validator; tests use it to switch on a deliberate bug, and check that the bug is found.

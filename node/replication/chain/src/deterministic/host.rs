@@ -52,7 +52,8 @@ pub trait Host {
     /// Lets peers request the body of a valid block, until the next block is stored.
     fn serve_body(&mut self, block: BlockId, body: Body);
 
-    /// Lets the guests of a changed federation connect.
+    /// Lets the guests of a changed federation connect. A *guest* does not vote: it is the member that the last change
+    /// removed, or a member that an open election would add.
     fn admit_guests(&mut self, federation: &FederationTip);
 
     /// Announces a stored block. In protocols 1 and 2, `waiting_log_bytes` is the size of the transactions that the

@@ -9,7 +9,7 @@ use crate::{
     journal::{Journal, JournalError},
 };
 
-/// A request to remove the copies of all stored blocks.
+/// A request to remove the chain's copies of the transactions that are in stored blocks.
 pub struct PurgeRequest {
     /// The file of the journal. A chain that cannot sign has not opened it.
     pub(crate) journal: PathBuf,

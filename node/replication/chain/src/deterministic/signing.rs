@@ -178,7 +178,8 @@ impl<H: Host> Chain<H> {
         let Some(journal) = &mut self.signing.journal else { return Ok(()) };
         let Some(held) = &mut self.signing.held_key else { return Ok(()) };
         // If the journal lacks a signature, it refuses from now on to sign at that height and below. `learn` then
-        // returns true, unless a crash explains the gap. Such a signature is at a stored height, and needs no wait.
+        // returns true, unless a crash explains the gap. A crash explains only a gap at a height that is stored
+        // already, so the key need not wait then.
         let mut missing = None;
         for signature in seen {
             if journal.learn(signature)? {
