@@ -185,9 +185,9 @@ impl<E: Copy + Ord> Recovery<E> {
         (self.have_all_reported() || self.has_waited) && self.permits(last)
     }
 
-    /// Gives up the newest entry that this member had, if no member has it any more. The newest
-    /// remaining entry takes its place, because this member may have had that entry as well.
-    /// Returns the entry that was given up.
+    /// Gives up the newest entry that this member had, and returns it, if no responder has it and either all have
+    /// reported or, after `WAIT_FOR_ALL`, no majority can have had it. The newest remaining entry takes its place,
+    /// because this member may have had that entry as well.
     pub fn give_up_lost(&mut self) -> Option<E> {
         let newest_remaining = self.newest_remaining();
         let may_give_up = self.have_all_reported()

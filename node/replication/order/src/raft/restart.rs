@@ -58,8 +58,8 @@ impl Participation {
         }))
     }
 
-    /// Whether this member may handle messages of this leader. The leader's own answer comes first:
-    /// its entries would hide that the log had lost some.
+    /// Whether this member may handle messages of this leader. New entries would hide that the log had lost some, so
+    /// the leader's answer to `Recover` must be compared with the log first, unless `WAIT_FOR_ALL` has passed.
     pub(super) fn may_follow(&self, leader: Peer) -> bool {
         let state = self.0.lock();
         let is_compared = state.has_waited || state.compared.contains(&leader);
@@ -121,7 +121,8 @@ pub(super) struct Inquiry {
     pub(super) recoveries: Counter,
     /// Whether the current loss has been counted.
     pub(super) is_loss_counted: bool,
-    /// Whether an independent log began empty. It has lost nothing, whatever the others remember.
+    /// Whether an independent log began empty, and its directory showed no loss. Entries that the others remember are
+    /// then not reported as lost.
     pub(super) is_new: bool,
 }
 

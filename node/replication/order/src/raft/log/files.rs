@@ -133,6 +133,8 @@ impl LogInner {
 
     /// Begins the next segment, in a spare file.
     pub(super) fn rotate(&self, files: &mut LogFiles) -> io::Result<()> {
+        // The end of the last record and the old bytes behind it may together form a stray marker, which the search in
+        // `write` does not see.
         if let Some(last) = files.segments.back()
             && last.has_marker_across(files.end)?
         {
