@@ -307,7 +307,8 @@ impl Scan<'_> {
             torn.clear();
         }
         let is_closed = lengths.get(&tail.segment).is_some_and(|length| is_compacted(*length));
-        // Nothing is appended behind damage or to a compacted segment, so the log goes on in an empty one.
+        // Nothing is appended to a compacted segment, or behind damage in or after the last record. The log then goes
+        // on in an empty segment. The damage of an earlier block, which is found below, does not move the tail.
         if damage.is_some() || is_closed {
             tail = Span { segment: self.empty_after(end.segment, lengths)?, ..Span::default() };
         }
@@ -396,7 +397,8 @@ fn segments_to_walk(lengths: &BTreeMap<u32, u64>, first: u32, last: u32) -> BTre
     segments
 }
 
-/// The blocks after a height that have no record, or whose file is missing or ends before their record does.
+/// The blocks after a height that have no record, or whose file is missing or ends before their record does. A block whose
+/// entry in `places` is damaged is not listed: the first read of that entry searches the segments for its record.
 fn missing_blocks(places: &Places, after: Height, lengths: &BTreeMap<u32, u64>) -> Heights {
     let is_missing = |span: Span| {
         let length = lengths.get(&span.segment).copied().unwrap_or_default();

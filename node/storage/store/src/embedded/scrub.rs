@@ -104,8 +104,8 @@ impl Scrub {
             is_running.get()
         };
         if position.height.get() == Height(0) {
-            // Small files have no saved position, so they are not spread over the period. A pace over no time is
-            // limited only by the highest rate of a scrub.
+            // A pass begins with the small files. They have no saved position, so they are not spread over the period.
+            // A pace over no time is limited only by the highest rate of a scrub.
             let highest_pace = Pace::over(Duration::ZERO, 0, &save_and_wait);
             self.scrub_small_files(&highest_pace);
         }

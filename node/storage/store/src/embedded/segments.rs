@@ -301,6 +301,7 @@ impl Log {
 
     /// Forgets where a damaged block is, so that the next opening reports it as missing.
     pub(super) fn give_up(&self, height: Height) -> Result<(), StoreError> {
+        // The place is read before `moving` is locked, because the repair of a damaged entry takes that lock too.
         if let Some(span) = self.span(height)? {
             let _moving = self.moving.lock();
             self.change_place(height, Span { sectors: 0, ..span });

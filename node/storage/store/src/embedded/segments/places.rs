@@ -59,7 +59,7 @@ impl Span {
         bytes
     }
 
-    /// `None` if the checksum is wrong.
+    /// `None` if the entry is incomplete, has a wrong checksum, or names height 0, which no block has.
     fn decode(bytes: &[u8]) -> Option<(Height, Self)> {
         let mut reader = Reader::new("place of a block", bytes);
         let height = Height(reader.u64().ok()?);
@@ -212,7 +212,8 @@ impl Places {
         let metadata = self.file.as_ref().and_then(|file| file.metadata().ok());
         let length = metadata.map_or(0, |metadata| metadata.len());
         let in_file = length.saturating_sub(CHECKPOINT_BYTES as u64) / ENTRY_BYTES as u64;
-        // `iter` ends at `height`, so that is the end of the file until the entries are checked.
+        // `iter` reads only up to `self.height`, so that field first covers the whole file. It is lowered to
+        // `intact_to` below.
         self.height = saved.height.max(Height(in_file));
         let mut intact_to = saved.height;
         let mut committed = saved.height;

@@ -219,7 +219,7 @@ impl Segments<'_> {
     }
 
     /// The places of the records in a segment. A record is found if its own first sector is intact; its other sectors
-    /// are not checked.
+    /// are not checked. Of two records of one block, the later one counts.
     fn walk(self, segment: u32, length: u64) -> Result<BTreeMap<Height, Span>, StoreError> {
         let path = segment_path(self.directory, segment);
         let walk = || -> io::Result<_> {
