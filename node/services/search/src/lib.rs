@@ -164,7 +164,7 @@ impl Search {
     /// The height up to which answers are complete.
     ///
     /// # Errors
-    /// [`StoreError::Unreachable`] while the index is not complete.
+    /// [`StoreError::Unreachable`] while the index is not complete, and if searches are off.
     pub fn height(&self) -> Result<Height, StoreError> {
         match self.index()? {
             Some(index) => Ok(index.snapshot()?.height),
@@ -207,7 +207,7 @@ impl Search {
         }
     }
 
-    /// While the returned value exists, the index makes new blocks searchable sooner.
+    /// While the returned value exists, the index makes new blocks searchable sooner. `None` without an index.
     pub fn register_waiter(&self) -> Option<impl Send + use<>> {
         self.index.as_ref().map(Index::register_waiter)
     }

@@ -172,6 +172,7 @@ impl<'s> Scan<'s> {
         if !matches {
             return;
         }
+        // Each element gives one row. For a class, `Row::output` is its index among the transaction's new classes.
         let outputs = match selection.rows {
             Rows::Assets | Rows::Records | Rows::Revisions | Rows::Transactions => vec![None],
             Rows::Classes => (0..transaction.new_class_count()).map(Some).collect(),

@@ -165,7 +165,8 @@ fn read_footer(file: &File) -> io::Result<Content> {
     Ok(Content { length: footer_start, checksum: footer.crc })
 }
 
-/// Whether a file belongs to an index. Only earlier versions wrote the files `closed` and `damaged`.
+/// Whether a file belongs to an index. In `.managed.json`, tantivy lists the files that it has created. Only earlier
+/// versions of Cairn wrote the files `closed` and `damaged`.
 fn is_index_file(name: &str) -> bool {
     is_segment_file(name) || [META_FILE, ".managed.json", "closed", "damaged"].contains(&name)
 }

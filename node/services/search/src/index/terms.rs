@@ -1,10 +1,10 @@
 //! The terms by which the index finds documents. *Term* is tantivy's word for a key of its inverted index, and has
 //! nothing to do with the terms in a transaction's `metadata.$cairn`.
 //!
-//! Terms are hashes of 8 bytes, and words longer than 9 bytes are hashed. Most documents have
-//! unique terms (ids, numbers, random text), and each byte that differs from the neighbouring terms
-//! takes space in the index. A *run*, which is text without blanks between words, has the terms of its
-//! characters and of each two neighbouring ones.
+//! The term of a label, a path or a value is a hash of 8 bytes. The term of a word is the word itself, or a hash if the
+//! word is longer than 9 bytes. Terms are short because most documents have unique ones (ids, numbers, random text),
+//! and each byte that differs from the neighbouring terms takes space in the index. A *run*, which is text without
+//! blanks between words, has the terms of its characters and of each two neighbouring ones.
 
 use std::borrow::Cow;
 

@@ -4,7 +4,8 @@ use cairn_ledger::ids::{BlockId, ChainId, Height};
 
 use super::columns::Columns;
 
-/// The version of the layout. An index with another version is rebuilt.
+/// The version of the *layout*: the terms, words and columns that a transaction gets. An index with another version is
+/// rebuilt, so a change of the layout needs a new version.
 const LAYOUT: u32 = 10;
 
 /// The position of an index, and what identifies it.

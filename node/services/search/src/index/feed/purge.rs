@@ -142,7 +142,7 @@ impl Feed {
         self.commit(open, writer)?;
         let stale = match self.find_stale(places, open) {
             Ok(packed) => PlaceSet { packed: Arc::new(packed) },
-            // The step is repeated. New blocks are indexed while the store repairs the block.
+            // The step is repeated until the block is repaired or the store is reachable. Indexing goes on meanwhile.
             Err(FeedError::Store(StoreError::Damaged { .. } | StoreError::Unreachable(_))) => {
                 return Ok(PurgeStage::Requested);
             }
