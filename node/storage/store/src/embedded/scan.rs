@@ -397,8 +397,8 @@ fn segments_to_walk(lengths: &BTreeMap<u32, u64>, first: u32, last: u32) -> BTre
     segments
 }
 
-/// The blocks after a height that have no record, or whose file is missing or ends before their record does. A block whose
-/// entry in `places` is damaged is not listed: the first read of that entry searches the segments for its record.
+/// The blocks after a height that have no record, or whose file is missing or ends before their record does. A block
+/// whose entry in `places` is damaged is not listed: the first read of that entry searches the segments for its record.
 fn missing_blocks(places: &Places, after: Height, lengths: &BTreeMap<u32, u64>) -> Heights {
     let is_missing = |span: Span| {
         let length = lengths.get(&span.segment).copied().unwrap_or_default();
