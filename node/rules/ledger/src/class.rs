@@ -192,8 +192,8 @@ impl Class {
         schema.check_except(value, root, &envelopes, rules, meter)
     }
 
-    /// Like [`Self::check`], for the document of a revision. The fields that a `later` version seals must be sealed
-    /// too, for any readers.
+    /// Like [`Self::check`], for the document of a revision. `later` has the sealed fields of the current version, if
+    /// this version is an earlier one. They must be sealed too, but their envelopes need no particular readers.
     pub(crate) fn check_document(
         &self,
         document: &Value<'_>,
@@ -267,6 +267,8 @@ pub(crate) fn read_version(field: Field<'_>) -> Result<u32, Refusal> {
     field.integer(1..=u32::MAX - 1)
 }
 
+/// Whether a path can name a member of a JSON object by this text. No name in free-form data may begin
+/// with `$`, or contain `.` or NUL (see `transaction::free_form`).
 fn is_member_name(name: &str) -> bool {
     !name.is_empty() && !name.starts_with('$') && !name.contains(['.', '\0'])
 }

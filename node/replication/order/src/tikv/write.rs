@@ -121,7 +121,8 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
             drop(timeout_at(expiry, setting).await);
             return term.end(why);
         }
-        // After a timeout or an error, the next attempt finds out whether the lease was renewed.
+        // After an error, the next attempt finds out whether the lease was renewed. After a timeout the lease has
+        // expired, and the term ends below.
         if let Ok(result) = timeout_at(expiry, setting).await
             && let Ok(outcome) = shared.record_result(result)
         {

@@ -36,6 +36,8 @@ impl PreparedBlock {
         // Decoding has checked that the certificate is for this header. `chain::check_decided` is not used, because the
         // released `AuditError` has no variant for its error.
         let is_certified = block.certificate.verify_header(&block.header, voters).is_ok();
+        // A share is a run of transactions (see `crate::cores`). The audit has admitted none of them earlier, so
+        // `candidates` validates them all.
         let shares = cores.map(&block.body, |_, share| candidates(share, |_| None));
         let candidates = restore_erased(&block, shares.into_iter().flatten().collect());
         Ok(Self { block, candidates, certified_by: is_certified.then(|| Arc::clone(voters)) })

@@ -67,8 +67,8 @@ impl SealedField {
         (names.next() == root.rsplit('.').next()).then_some(names)
     }
 
-    /// Finds and checks the envelope of this field in `value`, whose name is `root`. The envelope may hold an object
-    /// around the field. `None` if the field is absent.
+    /// Finds and checks the envelope of this field in `value`, whose name is `root`. If an object on the path is sealed
+    /// as a whole, its envelope counts for the field. `None` if the field is absent.
     fn find_envelope<'v>(
         &self,
         root: &str,
@@ -111,7 +111,8 @@ pub(super) fn find_envelopes<'s, 'v>(
     Ok(envelopes)
 }
 
-/// Checks the shape of an envelope, and returns its readers. Only a reader can tell whether its slot opens.
+/// Checks the shape of an envelope, and returns its readers. Each reader has a *slot* with the encrypted key of the
+/// field, and only that reader can tell whether the slot decrypts.
 fn read_envelope(envelope: Field<'_>) -> Result<Vec<PublicKey>, Refusal> {
     // A value is padded to at least 64 bytes, and AES-GCM adds a tag of 16. See `docs/reference/sealing.md`.
     const CIPHERTEXT_BYTES_MIN: usize = 80;

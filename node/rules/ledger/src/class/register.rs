@@ -37,7 +37,8 @@ pub struct RegisterRules {
     /// Whether its assets are records, which their owners update. It never changes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub records: bool,
-    /// Who revises its records in place of their owners. Later versions change the keys, and keep the member.
+    /// Who revises its records in place of their owners. A later version may name other editors, or none, but must
+    /// still have the member `editors`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub editors: Option<Editors>,
     /// Whether each asset has exactly one share.
@@ -76,7 +77,7 @@ pub struct Authority {
 }
 
 /// The only keys that revise and delete the records of a class. They are those of the current version, for each record
-/// whose accepted version has editors.
+/// whose *accepted version* has editors: the version of its CREATE, or a later one that its owner has accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

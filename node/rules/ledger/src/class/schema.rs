@@ -145,6 +145,7 @@ struct Choice {
 impl Choice {
     fn new(keyword: &'static str, values: Vec<comparable::Written>) -> Self {
         let reading_steps = values.iter().map(|value| steps::READ_TEXT + value.steps).sum();
+        // Every value has a text, because `read` writes constants without a limit on their length.
         let allowed = BTreeSet::from_iter(values.into_iter().filter_map(|value| value.text));
         let longest = allowed.iter().map(String::len).max().unwrap_or(0);
         Self { keyword, allowed, longest, reading_steps }
@@ -241,7 +242,7 @@ impl Schema {
         check::check_value(self, value, name, &[], Protocol::NEWEST, &mut Meter::unlimited())
     }
 
-    /// Like [`Schema::check`], but the `sealed` parts of the value pass wherever any value is allowed.
+    /// Like [`Schema::check`], but the `sealed` parts of the value, its envelopes, fit every schema except `false`.
     pub(super) fn check_except(
         &self,
         value: &Value<'_>,
