@@ -22,7 +22,7 @@ use crate::{
     websocket::{self, MessageFormat},
 };
 
-/// Adds the route, which both ports serve.
+/// Adds the route, which both the port of the API and the port for events serve.
 pub(super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
     add_route(router, "/api/v1/streams/valid_transactions", get(valid_transactions))
 }

@@ -135,7 +135,8 @@ struct BalanceRow {
 #[derive(Serialize)]
 struct HoldingDetails {
     asset: Option<AssetOrigin>,
-    /// The number of the asset's unspent outputs that list the key. `None` at an old height.
+    /// The number of the asset's unspent outputs that list the key. `None` if the store would have to read the history
+    /// to count them: the height is too old, or the store's lists of unspent outputs are being built or far behind.
     outputs: Option<usize>,
 }
 

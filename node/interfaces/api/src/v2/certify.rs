@@ -41,6 +41,7 @@ const ERASED: &str = "is erased, and a block that refuses it would have its data
 /// Limits the transactions that are let into blocks to be refused there.
 #[derive(Debug)]
 pub(crate) struct CertifyLimit {
+    /// All clients share one bucket, whose key is `()`.
     bucket: Buckets<()>,
     uptime: Stopwatch,
 }
@@ -131,6 +132,7 @@ async fn admit(api: &Arc<Api>, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError
 /// Admits a transaction only if the next block would refuse it for good: as a duplicate, or as expired by this
 /// validator's clock.
 fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError> {
+    // `|_| None` offers no transaction that was admitted earlier, so the bytes are parsed and the signatures verified.
     let admitted = match candidates(&[bytes], |_| None).remove(0) {
         Candidate::Admitted(admitted) => admitted,
         Candidate::Refused { bytes, refusal, .. } => {
@@ -144,7 +146,7 @@ fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError> {
         // the block's decision.
         checks.rules.time.reached_ms = checks.rules.time.expected_ms;
         let metered_result = checks.within_steps(|rules| rules.check(view, &admitted));
-        // The mempool needs the steps to limit its batches.
+        // Steps measure the work of the check. The mempool needs them to limit its batches.
         admitted.note_steps(checks.steps());
         metered_result
     })?;

@@ -1,4 +1,4 @@
-//! Routes for the validators, the status of this validator, and the list of routes.
+//! Routes for the validators, the elections, the observers, the status of this validator, and the list of routes.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -49,9 +49,10 @@ pub(super) struct List {
 pub(super) struct RowItem<T> {
     /// `None` if the row is left out.
     pub(super) item: Option<T>,
-    /// The bytes that were read. They count for the first row of a transaction.
+    /// The bytes that were read from the store. This size counts if the row is the first of its transaction.
     pub(super) read_bytes: usize,
-    /// The size of the item's texts. It counts for each further row of the same transaction.
+    /// The size of the item's JSON texts, such as an output's metadata and condition. This size counts instead if the
+    /// previous row belongs to the same transaction.
     pub(super) text_bytes: usize,
 }
 
@@ -249,7 +250,7 @@ impl PageReader<'_> {
                 break;
             }
             let RowItem { item, read_bytes, text_bytes } = read_item(&self.api.query, row, as_of)?;
-            // The outputs of one transaction are beside each other, and it is read only for the first.
+            // The rows for the outputs of one transaction follow each other. Only the first row reads the transaction.
             let is_same_transaction = previous_place == Some(row.place);
             bytes += if is_same_transaction { text_bytes } else { read_bytes };
             previous_place = Some(row.place);
