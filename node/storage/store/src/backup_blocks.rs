@@ -1,5 +1,5 @@
-//! Reads blocks from the backup of a store, to rebuild what follows from pruned ones, or to replace *lost* ones: blocks
-//! that the store should have, and that are missing or damaged.
+//! Reads blocks from the backup of a store. The node needs them to rebuild data that it derives from pruned blocks,
+//! such as the index, and to replace *lost* blocks: those that the store should have, and that are missing or damaged.
 
 use std::{fmt, sync::Arc};
 

@@ -109,7 +109,7 @@ impl Nodes {
         }
     }
 
-    /// `None` if the node is damaged.
+    /// `None` if the node fails its checksum or cannot be read. Both count as damage.
     fn value_at(&self, position: u64) -> Option<[u8; 32]> {
         let mut node = [0; NODE_BYTES];
         self.read_at(position, &mut node).ok()?;

@@ -55,7 +55,7 @@ impl RowReader<'_> {
         } else {
             return Ok(None);
         };
-        // The asset may have few transactions, although its owner has many outputs.
+        // There are too many outputs to sort, but the selected asset may have few enough transactions to read instead.
         if outputs.len() > EXAMINED_MAX && self.selection.asset.is_some() {
             return Ok(None);
         }
