@@ -17,7 +17,8 @@ use super::{AppendError, Batch, NUMBER_MAX, encode_within_limits};
 pub(super) const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between attempts while there is no leader.
 pub(super) const PAUSE: Duration = Duration::from_millis(50);
-/// The type of a request that contains a batch to append. Both logs use it, and number their own messages around it.
+/// The type of a request that contains a batch to append. The logs in Raft and in TiKV both use it, so their own
+/// messages have other numbers.
 pub(super) const FORWARD: u8 = 4;
 
 /// The connections between the members of the log.
@@ -128,6 +129,7 @@ pub(crate) fn encode_request(chain: &ChainId, batch: &[u8]) -> Bytes {
 #[derive(Clone)]
 pub(crate) struct Forwarder {
     pub(crate) chain: ChainId,
+    /// This node's index in the mesh. It is `validators` or more if this node is no validator.
     pub(crate) me: Peer,
     pub(crate) validators: u16,
     pub(crate) transport: Arc<dyn Transport>,

@@ -94,12 +94,12 @@ pub struct RaftConfig {
     pub directory: PathBuf,
     /// The chain of the log. Files and requests of other chains are rejected.
     pub chain: ChainId,
-    /// This validator's index in the current validator set.
+    /// This node's index in the mesh. A validator has its index in the current set, and any other node a higher one.
     pub me: Peer,
     /// The number of validators in that set. All are members.
     pub validators: u16,
-    /// False on a node that lost its disk: it appends through the others, and reads only
-    /// blocks.
+    /// False on a node that keeps no log, and reads only blocks. It is either a validator that lost its disk, which
+    /// appends through the others, or no validator, which cannot append.
     pub is_member: bool,
     /// Whether this node was a member before, so that its log should be there.
     pub was_member: bool,

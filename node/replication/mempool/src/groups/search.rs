@@ -60,7 +60,8 @@ pub(super) fn find_group(
         let without_busiest_client = &selections[1];
         is_crowded =
             clients.len() == 1 || count_combinations(without_busiest_client) > COMBINATIONS_MAX;
-        // Leaves out all clients with many claims, which helps against several strangers.
+        // Leaves out all clients with more than `max_claims` claims, which helps against several strangers. A client
+        // that sends only true members has at most `GROUP_MEMBERS_MAX` claims.
         for max_claims in 1..=GROUP_MEMBERS_MAX {
             selections
                 .push(select(arrival, &claimants, |claimant| claimant.fewest_claims <= max_claims));

@@ -31,7 +31,8 @@ const MARKER_FILE: &str = "member";
 pub(super) struct OpenedDirectory {
     pub(super) log: RaftLog,
     pub(super) machine: StateMachine,
-    /// Whether the member may act as one with a record: it has one, or a missing one does no harm (see [`open`]).
+    /// Whether the member has its record, or needs none (see [`open`]). If false, the member must learn its newest vote
+    /// from the other members before it follows a leader.
     pub(super) has_record: bool,
     /// The newest entry that the log had, if it lacks that entry now.
     pub(super) lost_entry: Option<LogId>,
@@ -203,7 +204,8 @@ fn set_aside(directory: &Path) -> io::Result<PathBuf> {
     Ok(aside)
 }
 
-/// Restores the log's newest vote from the record, and adds the first entry to an empty log.
+/// Restores the log's newest vote from the record, and brings the record up to date. Adds the first entry to an empty
+/// log, and the marker to a directory that lacks it.
 fn prepare_log(
     config: &RaftConfig,
     log: &RaftLog,
