@@ -127,8 +127,8 @@ impl Index {
     /// Opens the index, or makes an empty one if there is none or it is unusable.
     ///
     /// # Errors
-    /// If blocks are pruned, an index that does not reach `pruned_to` is left as it is, and the error is
-    /// [`StoreError::Corrupt`].
+    /// If blocks are pruned, an index that is missing, is damaged or does not reach `pruned_to` is not replaced, and
+    /// the error is [`StoreError::Corrupt`].
     pub(crate) fn open(
         directory: &IndexDirectory,
         pruned_to: Height,

@@ -85,7 +85,8 @@ pub(crate) struct Head {
     /// `None` if the store has not read it.
     pub(crate) header: Option<Header>,
     pub(crate) state: StateHash,
-    /// It is below the tip only if it had to be rebuilt at the start, and waits for a damaged block.
+    /// It is below the tip only if it was behind at the start and has not caught up yet, as when it waits for a
+    /// damaged block.
     pub(crate) index: Arc<Index>,
 }
 

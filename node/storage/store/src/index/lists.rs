@@ -77,6 +77,7 @@ impl Index {
     ) -> Result<Vec<Place>, StoreError> {
         let range = AssetRange { to: range.to.min(self.height()), ..*range };
         let (mut first, mut last) = positions(Height(0)..=range.to).into_inner();
+        // These bounds include `after` itself, and do not apply to the CREATE. `range.contains` below selects exactly.
         match range.after.map(position) {
             Some(after) if range.newest_first => last = last.min(after),
             Some(after) => first = after,

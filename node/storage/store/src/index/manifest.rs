@@ -38,7 +38,7 @@ pub(crate) struct Progress {
     /// owners and assets lack them. The later ones are listed, because they come from the earlier index of a store in
     /// TiKV, which has the asset and the outputs of their transactions.
     pub(crate) unread: Vec<Range<Height>>,
-    /// The last pruned block.
+    /// The last pruned block. A store saves this height before it removes the blocks, so they may still exist.
     pub(crate) pruned_to: Height,
 }
 

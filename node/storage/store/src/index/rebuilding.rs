@@ -99,7 +99,8 @@ impl Rebuild<'_> {
         let mut progress = ProgressLog::start("reading blocks", last.0);
         let origin = BlockOrigin { chain: self.genesis.chain(), path: &self.directory.path };
         let mut state = StateHash::default();
-        // The two parts of the past. They are added up here until protocol 4 begins, and from then on in `state`.
+        // The two parts of the state's *past*: the sum of the unchanging rows, and the tree over all blocks. They are
+        // added up here until protocol 4 begins, and from then on in `state`.
         let mut sum = RowSum::default();
         let mut frontier = Frontier::default();
         for height in (1..=last.0).map(Height) {

@@ -26,8 +26,9 @@ impl BlockOrigin<'_> {
 }
 
 impl Index {
-    /// Adds the next block, if it names the block and the state before it. `with_past` gives that state its past, for
-    /// the first block of protocol 4.
+    /// Adds the next block, if it names the block and the state before it, and advances `state`. For the first block
+    /// of protocol 4, `with_past` extends the state before it by its *past*: the unchanging rows and the tree over all
+    /// blocks.
     pub(crate) fn replay(
         &self,
         origin: BlockOrigin<'_>,

@@ -141,7 +141,7 @@ impl Indexer {
         let next = head.index.height().next();
         match task {
             Task::Flush => head.index.weight() >= self.limits.flush_weight,
-            Task::Renew => work.renewal.is_some_and(|next| !self.blocks.lacks(next)),
+            Task::Renew => work.renewal.is_some_and(|needed| !self.blocks.lacks(needed)),
             // The other tasks would work on an index that is about to be replaced. It is still flushed, because commits
             // wait for that.
             _ if work.renewal.is_some() => false,
@@ -210,8 +210,9 @@ impl Indexer {
     ) {
         let path = &self.directory.path;
         match (task, error) {
-            // The task was cut short on purpose, or waits for the backend. That is no fault of the index. Only a
-            // renewal is reported, because `renew` has discarded the new index and must begin again at the first block.
+            // The task was cut short on purpose, or the store cannot supply a block now, as when TiKV is unreachable.
+            // That is no fault of the index. Only a renewal is reported, because `renew` has discarded the new index
+            // and must begin again at the first block.
             (_, StoreError::Unreachable(_)) if task != Task::Renew => {}
             (Task::Renew, _) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be replaced");
