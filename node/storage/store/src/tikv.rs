@@ -246,6 +246,7 @@ impl TikvStore {
             "rows-removed",
             "rows-unusable",
             INDEX_DIRECTORY,
+            // The damage note of the index. `DAMAGE_NOTE` is that of the rows in TiKV.
             "rows.damaged",
             DAMAGE_NOTE,
             DIVERGENCE_NOTE,

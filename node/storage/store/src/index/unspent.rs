@@ -181,9 +181,9 @@ impl Index {
     }
 }
 
-/// The key of a list's entries. It is a hash, because a client can choose any bytes as an owner. That of an asset is
-/// inverted, so that it differs from the key of an owner with the same bytes. Two lists may still have the same key, so
-/// the row decides.
+/// The key of a list's entries, with 48 bits like an owner's key in the index. It is a hash, because a client can
+/// choose any bytes as an owner. That of an asset is inverted, so that it differs from the key of an owner with the
+/// same bytes. Two lists may still have the same key, so a read of outputs checks in each row that it is of the list.
 fn list_key(list: &UnspentList) -> u64 {
     match list {
         UnspentList::Owner(owner) => owner_key(owner),

@@ -60,8 +60,8 @@ impl Index {
         tables.active.add(rows);
     }
 
-    /// Adds an earlier block, if it is unread. Its rows take precedence over those of a snapshot. The cache and the
-    /// lists of unspent outputs stay as they are, because the state includes the block already.
+    /// Adds an earlier block, if the index lacks its own rows. They take precedence over those of a snapshot. The cache
+    /// and the lists of unspent outputs stay as they are, because the state includes the block already.
     pub(crate) fn add_earlier(&self, height: Height, rows: EncodedRows) {
         let tables = &mut *self.tables.write();
         if tables.progress.is_unread(height) {
@@ -244,8 +244,8 @@ pub(super) fn entries_to_merge<'a>(
         if number % STEP_ENTRIES != 0 || should_continue() {
             entry
         } else {
-            // The merge may also have given way to a failed flush or a renewal. The thread logs no `Unreachable` of a
-            // merge, so this text is never shown.
+            // The merge also ends if a flush has failed, or if the index must be rebuilt. The thread of the index logs
+            // no `Unreachable` of a merge, so this text is never shown.
             Err(StoreError::Unreachable("the process is about to end".to_owned()))
         }
     }))

@@ -73,6 +73,7 @@ impl Draft {
                 member.terms.group = Some(GroupMember { hash, index, size });
             }
         };
+        // The group's hash covers each member's index and size, but not the hash itself, so zeros stand in for it.
         set(members, Hash([0; 32]));
         let texts: Vec<_> = members.iter().map(|member| member.prepared().to_json()).collect();
         set(members, group::hash(&texts.iter().map(Vec::as_slice).collect::<Vec<_>>()).unwrap());

@@ -178,6 +178,7 @@ impl TermsScenario {
             "administrators": [self.administrator.public()],
             "issuers": [self.issuer_of(name, version).public()],
             "reissuable": name == "energy",
+            // The schema `false` allows no value, so only an asset of a later version than 1 may have a price.
             "metadata_schema": {"properties": {"price": version > 1}},
         });
         if name == "stone" {

@@ -65,9 +65,10 @@ impl Secret {
 
 /// Binds the index to a volume, a chain and a key prefix in TiKV.
 pub(super) struct IndexBinding {
-    /// The key with which an earlier version has hashed the ids in the index.
+    /// The key with which an earlier version has hashed the ids in the index. A converted index still needs it to find
+    /// the transactions that were refused before the conversion.
     pub(super) key: [u8; 32],
-    /// Identifies the index.
+    /// Identifies this store. An index with another label is not used.
     pub(super) label: [u8; 32],
 }
 
