@@ -111,7 +111,7 @@ impl Query {
         self.store.unspent_outputs(range)
     }
 
-    /// The length of a list of unspent outputs; `None` at an old height.
+    /// The length of a list of unspent outputs; `None` at an old height, and while the lists are built or far behind.
     pub fn unspent_count(
         &self,
         list: UnspentList,

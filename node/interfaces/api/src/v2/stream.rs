@@ -72,7 +72,7 @@ const RETRY_MS: u32 = 1000;
 /// last received event as `Last-Event-ID`, to any validator. If there is no selected event for 15 s
 /// or for 256 blocks, the stream sends an id without an event (over a WebSocket: a `progress`
 /// event), so that a client that reconnects does not start from old blocks.
-/// A client that does not read for 10 s is disconnected.
+/// A client that does not read for 30 s (by default; over a WebSocket: 10 s) is disconnected.
 #[utoipa::path(
     get,
     path = "/api/v2/stream",
@@ -281,8 +281,8 @@ fn invalid(name: &'static str, wanted: &str) -> ApiError {
 
 /// A response whose body is the stream. Its parts are made when the client reads them.
 ///
-/// A client that does not read is disconnected after `ServerLimits::write_timeout`, by default 30 s, as for any other
-/// response. The 10 s in the description of the route are `StreamLimits::write_timeout`, which ends only a WebSocket.
+/// A client that does not read is disconnected after `ServerLimits::write_timeout`, as for any other response.
+/// `StreamLimits::write_timeout` ends only a WebSocket.
 fn server_sent_events(event_stream: EventStream, stop: StreamStop) -> Response {
     let body = EventBody { event_stream, stop, has_begun: false };
     let body = Body::from_stream(stream::unfold(Some(body), next_chunk));
