@@ -398,7 +398,8 @@ pub trait Snapshots {
     fn absent_count(&self) -> usize;
 }
 
-/// Reads an output from the text of its transaction; `None` if no committed transaction has it.
+/// Reads an output from the text of its transaction; `None` if no committed transaction has it, or if the text cannot
+/// be parsed.
 fn read_output_from_block(
     store: &(impl StoreReader + ?Sized),
     at: &OutputReference,

@@ -35,8 +35,8 @@ pub(super) struct BlockBatch {
 }
 
 impl AuthenticatedKeys {
-    /// Reads a block, and verifies its height, and its certificate if the genesis names its validators.
-    /// The keyed hashes prove that this validator wrote it, which it does only with certified blocks.
+    /// Reads a block, and verifies its height, its chain, and in protocol 1 the signatures of its certificate. In every
+    /// protocol, the keyed hashes prove that this validator wrote the block, and it writes only certified blocks.
     pub(super) fn read_block(
         &self,
         height: Height,

@@ -180,7 +180,8 @@ fn convert_or_remove_earlier_index(
         if !lacks_blocks || !(pruned_to..=tip.height).contains(&tree.height) {
             return Ok(());
         }
-        // The new index names the id of its last block, and the earlier index has only the height.
+        // The new index names the id of its last block, and the earlier index has only the height. That block may be
+        // pruned, so its id is taken from the next block.
         let last_block = if tree.height == tip.height {
             tip.block
         } else {

@@ -166,6 +166,7 @@ impl RemoteBlocks {
         range: &Range<usize>,
     ) -> Result<Vec<u8>, StoreError> {
         let numbers = range.start / PIECE_BYTES..range.end.div_ceil(PIECE_BYTES);
+        // `TransactionEnds::decode` keeps the range within `PIECES_MAX` pieces, so the conversion cannot fail.
         let piece_key = |number: usize| blocks::key(height, number.try_into().unwrap_or(u16::MAX));
         let rows = self.read_rows(version, numbers.clone().map(piece_key))?;
         let mut bytes = Vec::with_capacity(range.len());

@@ -111,6 +111,7 @@ pub(in crate::tikv) fn join(rows: &[Pair], height: Height) -> Result<Vec<u8>, Mi
         _ => Err(MissingPiece(number)),
     };
     let block_bytes = find_piece(0)?.block_bytes;
+    // `decode_piece` has limited the length to `PIECES_MAX` pieces, so the conversion cannot fail.
     let piece_count = u16::try_from(block_bytes.div_ceil(PIECE_BYTES)).unwrap_or(u16::MAX);
     let mut joined = Vec::with_capacity(block_bytes);
     for number in 0..piece_count {

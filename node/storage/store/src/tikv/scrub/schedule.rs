@@ -87,7 +87,8 @@ impl Scrub {
     /// Continues a pass, and saves its position. Returns whether it has ended. `wait` pauses, and returns whether to
     /// go on.
     ///
-    /// The pauses for all blocks take half of the period, and leave the other half for the reads.
+    /// The pauses for all blocks take half of the period, and leave the other half for the reads. They take less in a
+    /// short chain, because of `BLOCK_PAUSE_MAX`. An urgent pass pauses only to limit its bytes per second.
     pub(in crate::tikv) fn run_paced(
         &self,
         pass: &mut Pass,
