@@ -104,12 +104,14 @@ impl Candidate {
     pub async fn release(&mut self) {
         self.fence.set(None);
         let held = tokio::time::timeout(REQUEST_TIMEOUT, self.leases.get_opt(&self.name)).await;
+        // A failure is ignored, because the Lease then expires by itself.
         let Ok(Ok(Some(mut lease))) = held else { return };
         if !self.is_mine(&lease) {
             return;
         }
         let spec = lease.spec.get_or_insert_default();
         spec.holder_identity = None;
+        // 1 s is the shortest duration that the API server accepts. `is_free` needs only the missing holder.
         spec.lease_duration_seconds = Some(1);
         let parameters = PostParams::default();
         let replace = self.leases.replace(&self.name, &parameters, &lease);
@@ -153,7 +155,7 @@ impl Candidate {
     async fn take(&mut self) -> Result<bool, kube::Error> {
         let Some(mut lease) = self.leases.get_opt(&self.name).await? else {
             let metadata = ObjectMeta { name: Some(self.name.clone()), ..ObjectMeta::default() };
-            let lease = Lease { metadata, spec: Some(self.terms(0)) };
+            let lease = Lease { metadata, spec: Some(self.held_spec(0)) };
             self.leases.create(&PostParams::default(), &lease).await?;
             return Ok(true);
         };
@@ -161,11 +163,11 @@ impl Candidate {
             return Ok(false);
         }
         let before = lease.spec.take().unwrap_or_default();
-        let changes = before.lease_transitions.unwrap_or_default();
+        let transitions = before.lease_transitions.unwrap_or_default();
         lease.spec = Some(if before.holder_identity.as_deref() == Some(&self.identity) {
-            LeaseSpec { acquire_time: before.acquire_time, ..self.terms(changes) }
+            LeaseSpec { acquire_time: before.acquire_time, ..self.held_spec(transitions) }
         } else {
-            self.terms(changes.saturating_add(1))
+            self.held_spec(transitions.saturating_add(1))
         });
         self.leases.replace(&self.name, &PostParams::default(), &lease).await?;
         Ok(true)
@@ -196,7 +198,8 @@ impl Candidate {
         }
     }
 
-    fn terms(&self, transitions: i32) -> LeaseSpec {
+    /// The spec of a Lease that this process holds from now on. `transitions` counts the changes of its holder.
+    fn held_spec(&self, transitions: i32) -> LeaseSpec {
         let now = Some(MicroTime(clock::now()));
         LeaseSpec {
             holder_identity: Some(self.identity.clone()),

@@ -246,7 +246,7 @@ pub(crate) fn controller_uid(object: &Value) -> Option<&str> {
 pub(crate) fn is_unedited_config_map(live: &Value) -> bool {
     let mut annotations = live["metadata"]["annotations"].as_object().cloned().unwrap_or_default();
     let applied = annotations.remove(ANNOTATION_APPLIED);
-    // `json!` copies the fields as the API server returned them.
+    // The manifest is rebuilt from the fields that the operator writes. If none was edited, it has the recorded hash.
     let mut object = json!({ "apiVersion": "v1", "kind": "ConfigMap", "data": live["data"] });
     for field in ["name", "namespace", "labels", "ownerReferences"] {
         object["metadata"][field] = live["metadata"][field].clone();

@@ -8,7 +8,10 @@ use cairn_metrics::{Label, Values};
 const PASS_SECONDS: &[f64] =
     &[0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0];
 
+/// How a pass ended. `unchanged`: nothing has changed since the last pass; `settled`: nothing had to be written.
 const OUTCOME: Label = ("outcome", Values::Of(&["unchanged", "settled", "written", "failed"]));
+/// Why a pass failed; `ReconcileError::retry_policy` chooses the value. `trouble`: a request to the API server failed;
+/// `lost`: this process no longer leads.
 const ERROR: Label = ("kind", Values::Of(&["trouble", "refused", "conflict", "bug", "lost"]));
 const VERB: Label = ("verb", Values::UpTo(5, "verb of the request, as in Kubernetes RBAC"));
 const KIND: Label = ("kind", Values::UpTo(24, "plural name of the resource, such as `configmaps`"));

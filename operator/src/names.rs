@@ -16,7 +16,7 @@ pub const LABEL_COMPONENT: &str = "app.kubernetes.io/component";
 pub const COMPONENT_VALIDATOR: &str = "validator";
 /// The component of a pod that the operator has taken out of the client Service.
 pub const COMPONENT_READER: &str = "reader";
-/// Label of volumes and of the genesis: the first 63 characters of the chain id.
+/// Label of volumes and of the genesis: the chain id, cut to the 63 characters that a label's value may have.
 pub const LABEL_CHAIN: &str = "cairndb.io/chain";
 /// Label of the Jobs of backups and their pods: the cluster that they read.
 pub const LABEL_BACKUP_OF: &str = "cairndb.io/backup-of";
@@ -42,7 +42,8 @@ pub const ANNOTATION_TURNS: &str = "cairndb.io/turns";
 /// Annotation of a running pod: the chain whose genesis was published. Setting it makes the kubelet
 /// update the pod's files at once.
 pub const ANNOTATION_GENESIS: &str = "cairndb.io/genesis";
-/// Annotation of a running pod: a hash of the validators that the spec wants. As `ANNOTATION_GENESIS`.
+/// Annotation of a running pod: a hash of the ConfigMap with the desired validators. Setting it makes the kubelet
+/// update the pod's files at once.
 pub const ANNOTATION_MEMBERS: &str = "cairndb.io/members";
 /// Annotation of the desired validators: the new ones that have to vote before another one is removed.
 pub const ANNOTATION_AWAITED: &str = "cairndb.io/awaited";
@@ -61,7 +62,7 @@ pub const ANNOTATION_REMOVED: &str = "cairndb.io/removed-validators";
 pub const ANNOTATION_UPDATE_WITHOUT: &str = "cairndb.io/update-without";
 /// Annotation of pod templates: `spec.restartedAt`.
 pub const ANNOTATION_RESTARTED: &str = "cairndb.io/restarted-at";
-/// On a pod that has the default requests.
+/// Annotation of pod templates and their pods: the operator has set its default requests for CPU and memory.
 pub const ANNOTATION_DEFAULT_REQUESTS: &str = "cairndb.io/default-requests";
 
 /// Port of the client API.
@@ -81,15 +82,16 @@ pub const CONFIG_KEY: &str = "cairn.toml";
 pub const MEMBERS_KEY: &str = "members.toml";
 /// The key of the result in [`ClusterName::backup_result`].
 pub const BACKUP_RESULT_KEY: &str = "result.json";
-/// Key of the addresses of later validators, in the same ConfigMap.
+/// Key of the addresses that `[peers]` in `cairn.toml` may lack, in the ConfigMap with the desired validators. The
+/// observers' ConfigMap has its addresses under the same key.
 pub const ADDRESSES_KEY: &str = "addresses.toml";
-/// Key of the validators that are to be voted out, in the same ConfigMap.
+/// Key of the validators that are to be voted out, in the ConfigMap with the desired validators.
 pub const REMOVALS_KEY: &str = "removals.toml";
-/// Key of the admitted observers, in the same ConfigMap.
+/// Key of the admitted observers, in the ConfigMap with the desired validators.
 pub const OBSERVERS_KEY: &str = "observers.toml";
-/// Key of the links to other ledgers, in the same ConfigMap.
+/// Key of the links to other ledgers, in the ConfigMap with the desired validators.
 pub const LINKS_KEY: &str = "links.toml";
-/// Key of their certificate authorities, in the same ConfigMap.
+/// Key of the links' certificate authorities, in the ConfigMap with the desired validators.
 pub const LINKS_CA_KEY: &str = "links-ca.crt";
 /// Key of the list in [`shard_list`].
 pub const SHARDS_KEY: &str = "shards.json";
@@ -160,19 +162,21 @@ impl ClusterName {
         format!("{}-genesis", self.name)
     }
 
-    /// The ConfigMap with the validators that the spec wants. No validator has so long a name.
+    /// The ConfigMap with the validators that the spec wants. Its suffix is longer than a validator's name may be
+    /// (20 characters), so the name differs from that of every validator's ConfigMap.
     #[must_use]
     pub fn desired_members(&self) -> String {
         format!("{}-desired-federation-members", self.name)
     }
 
-    /// The ConfigMap with the result of the last backup, for validators that prune. No validator has so long a name.
+    /// The ConfigMap with the result of the last backup, for validators that prune. Its suffix is longer than a
+    /// validator's name may be.
     #[must_use]
     pub fn backup_result(&self) -> String {
         format!("{}-verified-backup-result", self.name)
     }
 
-    /// The ConfigMap with what clients need to connect. No validator has so long a name.
+    /// The ConfigMap with what clients need to connect. Its suffix is longer than a validator's name may be.
     #[must_use]
     pub fn connection(&self) -> String {
         format!("{}-connection-for-clients", self.name)

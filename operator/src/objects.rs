@@ -115,6 +115,8 @@ fn remote_endpoint<'a>(checked: &'a Checked, name: &str) -> Option<&'a str> {
     if let Some(member) = checked.spec.remote_member(name) {
         return Some(&member.endpoint);
     }
+    // `left_out` has the local validators that the spec has dropped. They are not remote, even if
+    // `unlisted_endpoints` has an address for them.
     if checked.membership.left_out.iter().any(|local| local == name) {
         return None;
     }
