@@ -100,8 +100,10 @@ fn verb(method: &Method) -> &'static str {
 /// `/apis/apps/v1/statefulsets`. A subresource counts as its object.
 fn kind(path: &str) -> &str {
     let mut parts = path.trim_start_matches('/').split('/');
-    let versions = if parts.next() == Some("api") { 1 } else { 2 };
-    let mut parts = parts.skip(versions);
+    // A version follows `/api`; a group and a version follow `/apis`.
+    let api_version_parts = if parts.next() == Some("api") { 1 } else { 2 };
+    let mut parts = parts.skip(api_version_parts);
+    // The plural follows `namespaces/<name>`, or else comes first. A path without a plural asks what the server offers.
     match (parts.next(), parts.nth(1)) {
         (Some("namespaces"), Some(plural)) | (Some(plural), _) => plural,
         (None, _) => "discovery",

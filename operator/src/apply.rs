@@ -147,33 +147,33 @@ pub(crate) async fn apply(
     (applied, written)
 }
 
-/// Whether `step` has to wait because the earlier step `refused` has failed. Everything waits for the creation of the
-/// genesis. A validator's StatefulSet and its restart wait for its configuration, and for missing objects without which
-/// its new pod would not start. A missing Certificate holds up only restarts, which would stop a working pod. Applying
-/// a validator's StatefulSet replaces no pod, and a new pod waits until cert-manager has written the Secret.
+/// Whether `step` has to wait because of `failed`, an earlier step that failed. Everything waits for the creation of
+/// the genesis. A validator's StatefulSet and its restart wait for its configuration, and for missing objects without
+/// which its new pod would not start. A missing Certificate holds up only restarts, which would stop a working pod.
+/// Applying a validator's StatefulSet replaces no pod, and a new pod waits until cert-manager has written the Secret.
 #[must_use]
-pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> bool {
+pub fn depends_on(step: &PlanStep, failed: &PlanStep, observed: &Observed) -> bool {
     fn validator_of(manifest: &Manifest) -> Option<&str> {
         manifest.value["metadata"]["labels"][LABEL_VALIDATOR].as_str()
     }
-    let PlanStep::Apply(refused) = refused else {
-        return matches!(refused, PlanStep::CreateGenesis(_));
+    let PlanStep::Apply(failed) = failed else {
+        return matches!(failed, PlanStep::CreateGenesis(_));
     };
-    let is_missing = !observed.has_object(refused.kind, &refused.name);
+    let is_missing = !observed.has_object(failed.kind, &failed.name);
     let validator = match step {
         PlanStep::Apply(set) if set.kind == Kind::StatefulSet => validator_of(set),
         // All pods mount the Secret of the one Certificate, so it holds up the restart of any validator.
-        PlanStep::RestartPod { .. } if refused.kind == Kind::Certificate => return is_missing,
+        PlanStep::RestartPod { .. } if failed.kind == Kind::Certificate => return is_missing,
         PlanStep::RestartPod { validator, .. } => Some(validator.as_str()),
         _ => return false,
     };
-    match refused.kind {
+    match failed.kind {
         // Every pod mounts the desired members, and an earlier version of them will do.
-        Kind::ConfigMap if refused.value["data"][MEMBERS_KEY].is_string() => is_missing,
+        Kind::ConfigMap if failed.value["data"][MEMBERS_KEY].is_string() => is_missing,
         // The observers' StatefulSet names no validator, so it waits for the failed objects that name none either.
-        Kind::ConfigMap | Kind::StatefulSet => validator_of(refused) == validator,
+        Kind::ConfigMap | Kind::StatefulSet => validator_of(failed) == validator,
         Kind::PersistentVolumeClaim | Kind::ServiceAccount => {
-            is_missing && validator_of(refused) == validator
+            is_missing && validator_of(failed) == validator
         }
         _ => false,
     }

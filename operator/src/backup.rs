@@ -128,7 +128,7 @@ pub struct NamespaceBackups {
     pub rehearsals: Vec<LedgerRestoreRehearsal>,
     /// The NetworkPolicies of the Jobs.
     pub policies: Vec<Value>,
-    /// The ConfigMaps with results, for validators that prune.
+    /// The ConfigMaps that pass the result of a cluster's last backup to validators that prune.
     pub results: Vec<Value>,
     /// The Jobs of backups and rehearsals.
     pub jobs: Vec<Value>,
@@ -170,6 +170,7 @@ impl NamespaceBackups {
         let job = self.job(&backup.name_any())?;
         let owner = job["metadata"]["ownerReferences"][0]["uid"].as_str();
         let is_owned = owner == backup.metadata.uid.as_deref();
+        // The Job of a scheduled backup belongs to the CronJob, so only the label connects it with the backup.
         let is_of_same_schedule =
             schedule.is_some() && job["metadata"]["labels"][LABEL_SCHEDULE].as_str() == schedule;
         (is_owned || is_of_same_schedule).then_some(job)
@@ -201,7 +202,7 @@ impl NamespaceBackups {
         finished
     }
 
-    /// Whether more than a period such as `36h` has passed.
+    /// Whether more than a period such as `36h` has passed. The CRDs reject periods that cannot be parsed.
     fn has_passed(&self, period: &str, since: Timestamp) -> bool {
         parse_period(period).is_some_and(|period| self.now.duration_since(since) > period)
     }

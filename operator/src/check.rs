@@ -96,8 +96,8 @@ pub struct Checked {
     /// Whether validators without `resources` get the default requests.
     pub has_default_requests: bool,
     /// Whether a person has set [`ANNOTATION_APPROVE`] to this generation. That starts a supervised update, retries
-    /// a halted one, releases a held change of a member key, and accepts a pause of writes for lack of local
-    /// validators that have lost their keys.
+    /// a halted one, releases a held change of a member key, and accepts that a restart pauses writes because other
+    /// local validators have lost their keys and cannot vote.
     pub approved: bool,
     /// Remote validators whose votes this generation's update does not wait for. A person names them in
     /// [`ANNOTATION_UPDATE_WITHOUT`], independently of `approved`.
@@ -144,7 +144,7 @@ impl Checked {
     }
 
     /// Whether the validators can change by elections, now or after the upgrade that the spec approves.
-    /// Before there is a genesis, as the spec says.
+    /// Before there is a genesis, the protocol of the spec counts.
     #[must_use]
     pub fn members_can_change(&self) -> bool {
         self.expected_rules().changes_validators() || self.awaits_upgrade()
@@ -156,7 +156,7 @@ impl Checked {
         self.spec.federation.is_some() || self.spec.bootstrap.genesis_ref.is_some()
     }
 
-    /// Whether the chain's protocol has observers. Before there is a genesis, as the spec says.
+    /// Whether the chain's protocol has observers. Before there is a genesis, the protocol of the spec counts.
     #[must_use]
     pub fn can_admit_observers(&self) -> bool {
         self.expected_rules().has_observers()
@@ -310,7 +310,7 @@ fn check_validators(checked: &mut Checked, cluster: &BlockchainCluster, observed
     member_keys::hold_changes(checked, observed);
     volumes::bar_validators(checked, observed);
     let status = cluster.status.as_ref();
-    // The store is chosen after the order, because it may need TiKV for longer.
+    // The store is chosen after the order, because a validator whose log has left TiKV may still have blocks there.
     order::choose_orders(checked, status.and_then(|status| status.order), observed);
     store::choose_stores(checked, status.and_then(|status| status.store), observed);
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 pub(crate) use cairn_base::clock::Stopwatch;
 use jiff::Timestamp;
 
-/// The time of day by this machine's clock. It is compared with deadlines that are minutes
-/// away. Turns between clusters use it after a correction by the clocks of the federation.
+/// The time of day by this machine's clock. It is compared with deadlines that are minutes away.
+/// `plan::turns`, which decides whose turn it is to restart, first corrects it by the clocks of the validators.
 #[must_use]
 pub(crate) fn now() -> Timestamp {
     Timestamp::now()

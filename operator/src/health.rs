@@ -158,7 +158,7 @@ impl<'a> Health<'a> {
         conditions.iter().find(|condition| condition.type_ == type_)
     }
 
-    /// Its node, if Kubernetes has lost contact with it. The node controller then marks the pod as
+    /// Its Kubernetes node, if Kubernetes has lost contact with it. The node controller then marks the pod as
     /// not ready without a reason, while the kubelet's last conditions stay.
     fn lost_node(&self) -> Option<&'a str> {
         let ready = self.pod_condition("Ready")?;
@@ -210,8 +210,8 @@ pub(crate) fn is_being_created(pod: &Pod) -> bool {
     matches!(reason, Some("ContainerCreating" | "PodInitializing"))
 }
 
-/// The validator that leads the log. `None` if several report it, which happens for a moment after
-/// an election.
+/// The validator that leads the log. `None` if no validator reports that it leads, or if several do, which happens
+/// for a moment after an election.
 #[must_use]
 pub fn leader(observed: &Observed) -> Option<&str> {
     let mut leaders = observed

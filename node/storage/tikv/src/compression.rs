@@ -10,7 +10,7 @@ const LEVEL: i32 = 1;
 /// Shorter values are not compressed.
 const COMPRESSED_BYTES_MIN: usize = 128;
 /// The first byte of a packed value: 0 for plain bytes; 1 for a length (u32) and a Zstandard frame
-/// (RFC 8878). The TiKV store puts its own marker `PACKED` in the same place, so a new value must differ from that.
+/// (RFC 8878). A new format must not use 0x80, with which Cairn's store marks its own compression of blocks.
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
 
