@@ -182,7 +182,7 @@ enum Members {
 }
 
 impl Arguments {
-    /// Runs the command. Returns the exit code of the program that it ran last.
+    /// Runs the command, and returns the exit code for this process.
     ///
     /// # Errors
     /// A sentence for people.
@@ -193,7 +193,7 @@ impl Arguments {
             Command::Approve { ledger } => {
                 let cluster = kubectl.ledger(&ledger)?;
                 let generation = cluster.metadata.generation.unwrap_or_default();
-                // It names its generation, so it approves no later change.
+                // The annotation names the present generation, so it approves no later change of the spec.
                 let value = json!({ ANNOTATION_APPROVE: generation.to_string() });
                 kubectl.patch(
                     &cluster,
@@ -270,6 +270,7 @@ fn show(kubectl: &Kubectl, ledger: Option<&str>) -> Result<u8, String> {
     let sharded = shards::find(kubectl, ledger);
     let clusters = match ledger {
         Some(name) if sharded.is_empty() => vec![kubectl.ledger(name)?],
+        // A ShardedLedger has this name, so the lack of a BlockchainCluster is no error.
         Some(name) => Vec::from_iter(kubectl.ledger(name).ok()),
         None => kubectl.ledgers()?,
     };
@@ -343,6 +344,7 @@ fn run_on_the_only_ledger(mut kubectl: Kubectl, command: Vec<OsString>) -> Resul
 fn run(kubectl: &Kubectl, cluster: &BlockchainCluster, command: &[OsString]) -> Result<u8, String> {
     let forward = forward_api(kubectl, cluster)?;
     let url = format!("http://127.0.0.1:{}", forward.port);
+    // `cairn` refuses a URL together with a list of shards.
     cairn(program().args(command).env_remove("CAIRN_SHARDS").env("CAIRN_URL", url))
 }
 
@@ -365,7 +367,7 @@ fn program() -> Process {
     Process::new(beside.ok().filter(|it| it.is_file()).unwrap_or_else(|| "cairn".into()))
 }
 
-/// Runs the command of validators and their users, with the terminal.
+/// Runs the program `cairn` on this terminal, and returns its exit code; 1 if a signal ended it.
 fn cairn(command: &mut Process) -> Result<u8, String> {
     let ended = command.status().map_err(cannot_run_cairn)?;
     Ok(ended.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))

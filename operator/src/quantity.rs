@@ -11,14 +11,14 @@ pub fn bytes(quantity: &str) -> Option<u64> {
 }
 
 /// A quantity in billionths, which is exact for everything that a pod may request. `None` if it is
-/// invalid.
+/// invalid, too large, or has more than nine decimal places.
 #[must_use]
 pub fn billionths(text: &str) -> Option<i128> {
     let end = text.find(|c: char| !matches!(c, '0'..='9' | '.' | '+' | '-'));
     let (number, suffix) = text.split_at(end.unwrap_or(text.len()));
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let digits = number.bytes().any(|byte| byte.is_ascii_digit());
-    if !digits || fraction.len() > 9 || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+    let has_digit = number.bytes().any(|byte| byte.is_ascii_digit());
+    if !has_digit || fraction.len() > 9 || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     let sign = if whole.starts_with('-') { -1 } else { 1 };

@@ -110,6 +110,7 @@ pub fn render(
     genesis: Option<Genesis>,
     image: &str,
 ) -> Result<String, String> {
+    // A new ledger gets the default requests for CPU and memory. A cluster without a genesis is taken to be new.
     let has_default_requests = genesis.is_none();
     let checked = Checked { has_default_requests, ..Checked::assumed(cluster, genesis, image) };
     let mut text = String::new();
@@ -132,6 +133,7 @@ fn document(value: &Value) -> Result<String, serde_saphyr::ser::Error> {
     const FIRST: [&str; 3] = ["apiVersion", "kind", "metadata"];
     let fields = value.as_object().into_iter().flatten();
     let mut fields: Vec<_> = fields.collect();
+    // 9 is above every position in `FIRST`, so the other fields follow in their present order.
     fields.sort_by_key(|(key, _)| FIRST.iter().position(|first| first == key).unwrap_or(9));
     let mut text = String::new();
     for (key, value) in fields {

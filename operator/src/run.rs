@@ -86,8 +86,11 @@ pub enum RunError {
 /// The operator. [`Operator::run`] runs it until it is stopped.
 pub struct Operator {
     settings: Settings,
+    /// Rejects writes while `fence` is closed.
     client: Client,
+    /// Ignores `fence`, because the leader election has to write the Lease before this process leads.
     unfenced: Client,
+    /// Open only while this process leads. It has nothing to do with fenced validators.
     fence: Fence,
     readiness: Arc<Readiness>,
     watches: Arc<Watches>,

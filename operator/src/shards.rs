@@ -178,7 +178,8 @@ impl ObservedShards<'_> {
         Err(Obstacle::stalled(Reason::ShardsMissing, message))
     }
 
-    /// The protocol of the first shard, unless a new chain would have the same.
+    /// The protocol of the first shard, but at least protocol 3, which shards need. `None` if it is unknown, or not
+    /// older than the default protocol of new chains.
     fn earlier_protocol(&self) -> Option<Protocol> {
         let first = find_named(self.clusters, &format!("{}-0", self.ledger.name_any()))?;
         let number = u16::try_from(first["status"]["protocol"].as_u64()?).ok()?;
@@ -210,7 +211,8 @@ impl ObservedShards<'_> {
         if let Some(chain) = &chain {
             spec["chain"]["chainId"] = chain.as_str().into();
         }
-        // A new shard has the rules of the first one. With a chain, the field would approve upgrades.
+        // A new shard gets the protocol of the first one. The field is set only until the shard has a chain, because
+        // after that it would approve an upgrade.
         let is_founded_here = chain.is_none()
             && spec["bootstrap"]["genesisRef"].is_null()
             && spec["bootstrap"]["restore"].is_null();

@@ -114,12 +114,13 @@ fn received_power(input: &ReportInput<'_>, power: &Power, report: &NodeReport) -
 fn no_quorum(input: &ReportInput<'_>) -> Finding {
     let mut message = why_no_quorum(input);
     let remedy = advise_on_local_votes(input);
-    // A validator that only connects again still answers the operator.
+    // A validator that only connects again still answers the operator, so one without an answer is not counted.
     let may_return = |name: &str| {
         (may_vote(input, name) && !runs_without_answer(input, name))
             || has_registered_keys(input, name)
     };
     if !would_be_quorum(input, may_return) {
+        // Connecting again cannot bring this quorum back, so the finding is not debounced.
         message.extend(remedy);
         return Finding::new(TYPE, False, Reason::NoQuorum, message);
     }

@@ -26,6 +26,7 @@ pub(super) fn find_supported<'a>(
     observed: &'a Observed,
 ) -> Option<&'a OpenElection> {
     let report = newest_report(observed)?;
+    // A removal waits until the new validators of the spec vote.
     let may_remove = checked.membership.awaited.is_empty();
     report
         .elections

@@ -76,7 +76,7 @@ fn role(input: &ReportInput<'_>, name: &str) -> MemberRole {
     let is_own = spec.has_validator(name);
     let is_listed = is_own || spec.remote_member(name).is_some();
     let has_vote = input.has_vote(name);
-    // The pod of a pending validator may run, so a fence matters less than the vote that it lacks.
+    // On a chain with elections, a listed validator without a vote is `Pending`, also if it is fenced or remote.
     if input.is_founded() && input.members_can_change() && is_listed && !has_vote {
         return MemberRole::Pending;
     }
@@ -89,6 +89,7 @@ fn role(input: &ReportInput<'_>, name: &str) -> MemberRole {
     } else if !input.is_founded() {
         MemberRole::Founding
     } else if !has_vote && input.genesis.is_some() {
+        // The chain has no elections, so this validator stays `Pending`.
         MemberRole::Pending
     } else {
         MemberRole::Validator

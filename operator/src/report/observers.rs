@@ -262,8 +262,8 @@ fn describe_sink_error(sink: &SinkStatus) -> String {
     )
 }
 
-/// Makes one finding of several problems, or `None` of none. The problems that need a person come first, and the
-/// first problem gives the reason.
+/// Makes one finding of several problems, or `None` of none. The problems that need a person come first, and those
+/// of observers that could not be asked come last. The first problem gives the reason.
 fn summarize(type_: ConditionType, mut problems: Vec<Problem>) -> Option<Finding> {
     problems.sort_by_key(|problem| {
         let reason = &problem.explanation.reason;

@@ -1,7 +1,7 @@
 //! `status.trust` and the condition `FederationTrust`: whether a single organisation can stop or fork the chain.
 //!
 //! An *admin domain* is an organisation, as the spec names it. The chain tolerates faulty validators with less than
-//! a third of the voting power, so that tolerance is *effective* only if no domain has more.
+//! a third of the voting power, so that tolerance is *effective* only if each domain has less than a third.
 
 use std::collections::BTreeMap;
 
