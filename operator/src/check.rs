@@ -310,7 +310,7 @@ fn check_validators(checked: &mut Checked, cluster: &BlockchainCluster, observed
     member_keys::hold_changes(checked, observed);
     volumes::bar_validators(checked, observed);
     let status = cluster.status.as_ref();
-    // The store is chosen after the order, because a validator whose log has left TiKV may still have blocks there.
+    // The store is chosen after the order, because `choose_stores` reads `checked.order_change`.
     order::choose_orders(checked, status.and_then(|status| status.order), observed);
     store::choose_stores(checked, status.and_then(|status| status.store), observed);
 }

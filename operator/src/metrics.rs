@@ -10,8 +10,8 @@ const PASS_SECONDS: &[f64] =
 
 /// How a pass ended. `unchanged`: nothing has changed since the last pass; `settled`: nothing had to be written.
 const OUTCOME: Label = ("outcome", Values::Of(&["unchanged", "settled", "written", "failed"]));
-/// Why a pass failed; `ReconcileError::retry_policy` chooses the value. `trouble`: a request to the API server failed;
-/// `lost`: this process no longer leads.
+/// Why a pass failed; `ReconcileError::retry_policy` chooses the value. `trouble`: a request to the API server failed,
+/// and may succeed if repeated; `lost`: this process no longer leads.
 const ERROR: Label = ("kind", Values::Of(&["trouble", "refused", "conflict", "bug", "lost"]));
 const VERB: Label = ("verb", Values::UpTo(5, "verb of the request, as in Kubernetes RBAC"));
 const KIND: Label = ("kind", Values::UpTo(24, "plural name of the resource, such as `configmaps`"));

@@ -180,8 +180,8 @@ pub trait Order: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// The validators that write another log, because they have their own TiKV or prefix. No single log then orders
-    /// the batches of all validators.
+    /// The validators that announce another log, for example because they use another TiKV or prefix. No single log
+    /// then orders the batches of all validators.
     fn other_writers(&self) -> Vec<Peer> {
         Vec::new()
     }

@@ -19,7 +19,7 @@ pub enum SnapshotRequest {
     /// The first block after this height that changed the federation, or else the last change.
     ChangeAfter(Height),
     /// The first *step* after this height. The steps are the blocks that changed more of the federation than its open
-    /// elections and observers, and the last change of any kind. From protocol 3 on.
+    /// elections and observers, every recovery, and the last change of any kind. From protocol 3 on.
     ///
     /// The answer has the elections that were open before the block, behind their length, and then the block. The
     /// elections are empty unless another change lies between this step and the one before. The answer has no bytes if
@@ -172,7 +172,7 @@ pub fn answer_snapshot(
             Ok(StoredRange::read_from_store(store, history, at_most)?.encode())
         }
         SnapshotRequest::ChangeAfter(after) => {
-            // Pruning first copies every change into the history, but a later change may have no copy. So a copy is
+            // The history has a copy of each change whose block is pruned, but may lack later changes. So a copy is
             // used only if its block is pruned. Otherwise the search begins behind the pruned blocks.
             let pruned_to = store.pruned_to();
             let height = match history.copy_after(after) {
