@@ -50,7 +50,7 @@ pub(super) async fn index(State(api): ApiState, request: Request) -> Response {
     uncached_json(route_links("/", &streams_url(&api.settings, &request)))
 }
 
-/// BigchainDB writes only the link `validators` without a trailing slash, so this function does too.
+/// The link `validators` has no trailing slash, as in BigchainDB.
 fn route_links(prefix: &str, streams: &str) -> Value {
     let docs = "https://docs.bigchaindb.com/projects/server/en/v";
     json!({

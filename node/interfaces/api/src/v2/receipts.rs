@@ -66,7 +66,7 @@ fn parse_place(height: &str, index: &str) -> Option<Place> {
     Some(Place { height, index })
 }
 
-/// `place` is `None` if the path is malformed. This route has no certified read, so the answer is then always 404.
+/// `place` is `None` if the path is malformed. The answer is then 404, unless the query parameters fail first.
 async fn get_receipt_at(
     api: &Arc<Api>,
     place: Option<Place>,

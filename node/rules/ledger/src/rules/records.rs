@@ -103,7 +103,7 @@ impl Checker<'_, '_> {
             Some(current) => current.class,
             None => Rc::clone(&accepted.class),
         };
-        // If the record has editors, its owners do not revise it, and an editor must name the current version. The
+        // If the record has editors, they revise it in place of its owners, and must name the current version. The
         // authority may keep the accepted version: its only revision is a withdrawal, which has no document.
         let may_keep_version = accepted.rules.editors.is_none() || is_act_of_authority(transaction);
         // Older clients name the version of the CREATE, also after an acceptance. So each version from that one to the
