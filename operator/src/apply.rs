@@ -447,7 +447,8 @@ fn find_controller(owner_references: &Value) -> Option<Controller<'_>> {
     })
 }
 
-/// Whether a delete was refused because the object has another uid.
+/// Whether a delete was refused because the object has another uid. Only the API server's text tells that from any
+/// other conflict.
 fn is_uid_conflict(status: &Status) -> bool {
     status.is_conflict() && status.message.contains("UID")
 }
@@ -462,7 +463,8 @@ fn classify(object: &str, error: kube::Error) -> ApplyError {
             ApplyError::Refused { object, message: status.message }
         }
         // A webhook that is down blocks only the kinds that it is configured for. It counts as a refusal, because a
-        // transient error would end the pass, and hold up the other kinds too.
+        // transient error would end the pass, and hold up the other kinds too. Only the text tells it from any other
+        // internal error of the API server.
         kube::Error::Api(status) if status.message.contains("failed calling webhook") => {
             ApplyError::Refused { object, message: status.message }
         }

@@ -21,7 +21,8 @@ pub const MANY_BLOCKS: u16 = 256;
 /// The timeout of the requests over the mesh that a peer answers quickly. A [`SnapshotRequest::Offer`] is only a few
 /// numbers, and a peer limits the time for which it reads the blocks of one response.
 const QUICK_TIMEOUT: Duration = Duration::from_secs(5);
-/// The timeout of any other request over the mesh.
+/// The timeout of any other request over the mesh. A peer reads these answers without a time limit, and reads a whole
+/// block for a header.
 const SLOW_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A request for decided data.

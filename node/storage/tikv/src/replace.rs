@@ -196,7 +196,8 @@ mod tests {
         let replace = async |number: u8| advance(&client, number).await.unwrap();
         assert_eq!(fewest_requests(replace).await, [3, 2], "the last two at the same time");
 
-        // Each of these calls first reads a value that is out of date.
+        // A call that succeeds on the fast path prepares the next call's transaction. If `other` writes in between,
+        // that transaction reads a value that is out of date.
         other.write(vec![put(7)]).await.unwrap();
         assert_eq!(advance(&client, 20).await, Err(Some(vec![7])));
         assert_eq!(advance(&client, 7).await, Ok(()));

@@ -157,7 +157,7 @@ impl Contents {
                 // wait without a next step has lost its note to newer ones, and has no deadline.
                 None => is_due || wait.next_step.is_none(),
                 Some((_, ids)) if ids.iter().all(|id| pool.candidates(id).is_some()) => true,
-                // A batch has left the pool or was refused, usually because an earlier block has it. It is not asked
+                // The pool remembers that a batch has ended, usually because an earlier block has it. It is not asked
                 // for again: the caller fetches the body.
                 Some((_, ids)) if ids.iter().any(|id| pool.knows(id) && !pool.holds(id)) => true,
                 Some((sender, ids)) => {
@@ -204,7 +204,7 @@ impl Wait {
             return false;
         }
         match self.next_step {
-            // All batches were here, and one has been dropped since.
+            // All batches were here, and the pool has since dropped one without remembering it, as it does for room.
             None => self.next_step = Some(Step::FetchBody),
             Some(_) if !is_due => {}
             Some(Step::AskSender) => {

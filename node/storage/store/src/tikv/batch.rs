@@ -128,7 +128,8 @@ fn decode_block(bytes: &[u8], height: Height, genesis: &Genesis) -> Result<Block
     if block.header.height != height || block.header.chain != genesis.chain() {
         return Err("it holds a block of another height or chain".to_owned());
     }
-    // Only in protocol 1, whose headers have no link to a federation, are the validators always those of the genesis.
+    // A second check beside the keyed hashes, where the store knows the validators: only in protocol 1, whose headers
+    // have no link to a federation, are they always those of the genesis.
     if block.header.federation.is_none() {
         let verified = block.certificate.verify_by(genesis.set());
         verified.map_err(|error| format!("its certificate proves nothing: {error}"))?;
