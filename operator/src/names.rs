@@ -14,7 +14,8 @@ pub const LABEL_VALIDATOR: &str = "cairndb.io/validator";
 pub const LABEL_COMPONENT: &str = "app.kubernetes.io/component";
 /// The component of a validator's objects, and of each new pod.
 pub const COMPONENT_VALIDATOR: &str = "validator";
-/// The component of a pod that the operator has taken out of the client Service.
+/// The component of a pod that the operator has taken out of the client Service. Any value but
+/// [`COMPONENT_VALIDATOR`] has that effect; this one is released, and has nothing to do with readers of sealed fields.
 pub const COMPONENT_READER: &str = "reader";
 /// Label of volumes and of the genesis: the chain id, cut to the 63 characters that a label's value may have.
 pub const LABEL_CHAIN: &str = "cairndb.io/chain";
@@ -47,7 +48,8 @@ pub const ANNOTATION_GENESIS: &str = "cairndb.io/genesis";
 pub const ANNOTATION_MEMBERS: &str = "cairndb.io/members";
 /// Annotation of the desired validators: the new ones that have to vote before another one is removed.
 pub const ANNOTATION_AWAITED: &str = "cairndb.io/awaited";
-/// Annotation of the desired validators: the entries of the spec with which the chain has agreed.
+/// Annotation of the desired validators: the changes in the spec's list that the chain has carried out once.
+/// `check/edits.rs` says why they are remembered.
 pub const ANNOTATION_LISTED: &str = "cairndb.io/listed-members";
 /// Annotation of a claim whose volume has a member key from before its validator got a Secret.
 pub const ANNOTATION_HAS_MEMBER_KEY: &str = "cairndb.io/has-member-key";

@@ -95,7 +95,8 @@ pub(super) fn most_received_power(input: &ReportInput<'_>, power: &Power) -> u64
 }
 
 fn receives_quorum(input: &ReportInput<'_>, report: &NodeReport) -> bool {
-    // While all local validators wait for their election, the voting power that is known may be old.
+    // If the known voting power names no local validator, they all wait for their election, and it may be that of the
+    // genesis or of an earlier status. The validator's own word then decides alone.
     let power = input.power.filter(|power| power.names().any(|name| input.is_local(name)));
     report.quorum && power.is_none_or(|power| power.is_quorum(received_power(input, power, report)))
 }
@@ -114,7 +115,8 @@ fn received_power(input: &ReportInput<'_>, power: &Power, report: &NodeReport) -
 fn no_quorum(input: &ReportInput<'_>) -> Finding {
     let mut message = why_no_quorum(input);
     let remedy = advise_on_local_votes(input);
-    // A validator that only connects again still answers the operator, so one without an answer is not counted.
+    // Remote validators count. A local one whose probe has failed does not: one that is only connecting again would
+    // still answer the operator.
     let may_return = |name: &str| {
         (may_vote(input, name) && !runs_without_answer(input, name))
             || has_registered_keys(input, name)

@@ -123,7 +123,8 @@ impl Arguments {
         let mut config = Config::infer()
             .await
             .map_err(|error| format!("cannot find the API server: {error}"))?;
-        // Failed passes are retried as a whole, and not after another process leads.
+        // By default kube repeats single requests, which could then write after this process has lost the Lease. A
+        // failed pass is repeated as a whole instead.
         config.default_retry = false;
         config.read_timeout = Some(SILENCE_MAX);
         let settings = self.settings(&config.default_namespace);

@@ -64,7 +64,7 @@ pub struct Credential {
 }
 
 impl Credential {
-    /// A copy of the member key itself.
+    /// A copy of the member key itself, which must be a local key. One in a KMS cannot be copied, and needs a delegate.
     pub fn of(member: &SigningKey) -> Self {
         Self { key: SigningKey::from_seed(member.seed()), delegation: None }
     }

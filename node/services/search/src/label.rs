@@ -119,7 +119,7 @@ impl Transaction<'_> {
     pub(super) fn needs_origin(&self, wanted: &[Label]) -> bool {
         wanted.iter().any(|label| match label {
             // Without the CREATE, `has_labels` assumes an ordinary asset. That can be wrong only for a transaction that
-            // retires: the output of an asset of another kind, such as a statement, cannot be transferred.
+            // retires: the output of an asset of another kind, such as a statement, can only be retired.
             Label::Kind(_) => self.terms().retire.is_some(),
             label => matches!(label, Label::Class(_) | Label::Issuer(_)),
         })

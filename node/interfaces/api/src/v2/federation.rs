@@ -221,6 +221,7 @@ pub(super) async fn index(State(api): ApiState, uri: Uri) -> Response {
     if let Err(failure) = QueryParameters::parse_and_wait(&api, &uri, &[]).await {
         return failure.to_v2_response();
     }
+    // Not all routes: `Links` is released with these fields, and another would break programs that build it.
     Json(Links {
         assets: "/api/v2/assets".to_owned(),
         blocks: "/api/v2/blocks".to_owned(),

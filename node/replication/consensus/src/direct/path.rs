@@ -208,7 +208,8 @@ impl DirectPath {
         let heights_after_tip = slot.height.0.checked_sub(self.pool.tip().0);
         match heights_after_tip {
             // The height is decided here, but a peer may still lack the votes. One that lacks the proposal fetches the
-            // decided block instead. `current_round` is of the next height, so the limit is the first two rounds.
+            // decided block instead. `current_round` is of the next height, so the limit is the first two rounds. A
+            // peer that lacks the votes of a later round also fetches the block.
             Some(0) => slot.kind != SignedKind::Proposal && slot.round <= 1,
             // The height in progress.
             Some(1) => slot.round <= current_round + 1,

@@ -102,6 +102,7 @@ impl OpenedKeys {
 }
 
 /// Whether the first version of the pinned block is in TiKV, and encrypted. That proves that there was a keyring.
+/// A later version is not looked for: only the keyring knows its number.
 fn is_pinned_block_encrypted(
     tikv: &AuthenticatedKeys,
     pinned: &PinFile,
