@@ -260,6 +260,8 @@ bugs! {
 
     /// A peer that declines the request for a validator's newest signature counts as having seen none.
     DeclineShowsNoSignature,
+    /// The answer of a peer's replaced process counts in the check of a validator's own signatures.
+    ReplacedProcessAnswers,
     /// A validator dials an address that a single peer has announced for another validator.
     OnePeerConfirmsAddress,
     /// An observer is current when more than a third of the power confirms its last block.
@@ -317,4 +319,14 @@ bugs! {
     ErasedBytesHoldUpErasures,
     /// A payer chooses outputs whose conditions are pruned.
     PayerChoosesPrunedGifts,
+    /// A validator does not serve the intact blocks behind a damaged one.
+    DamageHidesLaterBlocks,
+    /// A validator whose store went back drops the records of its journal, and skips their height.
+    RollbackClosesTheHeight,
+    /// A running validator dates blocks by a wall clock that has jumped.
+    BlockTimeFollowsJumps,
+    /// A validator erases expired data by a wall clock that has jumped.
+    ErasureFollowsJumps,
+    /// A validator signs although its backup has later blocks.
+    SignsBehindItsBackup,
 }
