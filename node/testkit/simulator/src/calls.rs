@@ -112,6 +112,7 @@ const HANDLERS: &[(&[i64], Handler)] = {
             &[SYS_write, SYS_writev, SYS_pwrite64, SYS_pwritev, SYS_sendto, SYS_sendmsg],
             files::write,
         ),
+        (&[SYS_pread64], files::read_at),
         (&[SYS_poll, SYS_ppoll], files::poll),
         (&[SYS_nanosleep, SYS_clock_nanosleep, SYS_sched_yield], time::sleep),
         (&[SYS_clock_gettime, SYS_gettimeofday, SYS_time], time::read_clock),
@@ -163,6 +164,9 @@ impl Kernel {
     /// Whether a call takes time and counts in the trace. Reads of files do not, because those of `/proc` and `/etc`
     /// differ between runs and machines.
     pub(crate) fn is_step(&self, call: &Call) -> io::Result<bool> {
+        if call.number == libc::SYS_pread64 {
+            return Ok(false);
+        }
         if call.number != libc::SYS_read {
             return Ok(true);
         }

@@ -1,4 +1,4 @@
-//! The disk of a machine: its free space, and the writes that a power cut can take back.
+//! The disk of a machine: its free space, its unreadable pages, and the writes that a power cut can take back.
 
 use std::{
     fs::{File, Metadata},
@@ -8,6 +8,7 @@ use std::{
         fd::AsRawFd,
         unix::fs::{FileExt, MetadataExt},
     },
+    path::Path,
 };
 
 use cairn_testing::Random;
@@ -15,11 +16,15 @@ use cairn_testing::Random;
 /// A sector is written whole or not at all.
 const SECTOR_BYTES: u64 = 512;
 
+/// The kernel reads and writes a file in pages.
+const PAGE_BYTES: u64 = 4096;
+
 #[derive(Default)]
 pub(crate) struct Disk {
     /// `None`: without a limit. Removing a file frees nothing.
     pub(crate) free_bytes: Option<u64>,
     pub(crate) syncs_until_power_cut: Option<u64>,
+    pub(crate) bad_pages: BadPages,
     /// In the order of their first write that is not synced.
     unsynced: Vec<Unsynced>,
 }
@@ -41,6 +46,52 @@ struct Write {
 
 fn identity(metadata: &Metadata) -> (u64, u64) {
     (metadata.dev(), metadata.ino())
+}
+
+/// The pages with a sector that cannot be read.
+#[derive(Default)]
+pub(crate) struct BadPages(Vec<BadPage>);
+
+struct BadPage {
+    /// While it is open, no other file gets its identity.
+    _file: File,
+    identity: (u64, u64),
+    start: u64,
+}
+
+impl BadPages {
+    pub(crate) fn add(&mut self, path: &Path, offset: u64) -> io::Result<()> {
+        let file = File::open(path)?;
+        let identity = identity(&file.metadata()?);
+        self.0.push(BadPage { _file: file, identity, start: offset / PAGE_BYTES * PAGE_BYTES });
+        Ok(())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether a read of these bytes fails.
+    pub(crate) fn fail_read(&self, metadata: &Metadata, range: &Range<u64>) -> bool {
+        let end = range.end.min(metadata.len());
+        let touches =
+            |page: &BadPage| page.start < end && range.start < end.min(page.start + PAGE_BYTES);
+        self.0.iter().any(|page| page.identity == identity(metadata) && touches(page))
+    }
+
+    /// Mends the pages that a write replaces whole, or that were cut off. Returns whether the write fails, because it
+    /// has to read the rest of a page.
+    pub(crate) fn fail_write(&mut self, metadata: &Metadata, range: &Range<u64>) -> bool {
+        let length = metadata.len();
+        let is_replaced = |page: &BadPage| {
+            page.start >= length
+                || range.start <= page.start && range.end >= length.min(page.start + PAGE_BYTES)
+        };
+        self.0.retain(|page| page.identity != identity(metadata) || !is_replaced(page));
+        let touches =
+            |page: &BadPage| page.start < range.end && range.start < page.start + PAGE_BYTES;
+        self.0.iter().any(|page| page.identity == identity(metadata) && touches(page))
+    }
 }
 
 impl Disk {

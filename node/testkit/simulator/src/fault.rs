@@ -1,6 +1,6 @@
 //! What a test in the simulator can do to its machines.
 
-use std::{env, fs::File, io::Write, time::Duration};
+use std::{env, fs::File, io::Write, path::PathBuf, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +24,8 @@ pub enum Fault {
     Clock(String, i64),
     /// A machine's files can grow by so many bytes. `None`: without a limit.
     FreeSpace(String, Option<u64>),
+    /// A machine cannot read the sector of a file at this offset, and so its page, until it writes that page whole.
+    BadSector(String, PathBuf, u64),
     /// Kills the processes of a machine, and tears the writes that they have not synced.
     PowerCut(String),
     /// The same in the middle of a later sync on that machine, after so many others. `None` calls that off.

@@ -351,6 +351,9 @@ impl Kernel {
             Fault::Delay(delay) => self.network.delay = delay.as_nanos() as Time,
             Fault::Clock(name, ahead_ms) => self.machine_named(&name).clock_ahead_ms = ahead_ms,
             Fault::FreeSpace(name, bytes) => self.machine_named(&name).disk.free_bytes = bytes,
+            Fault::BadSector(name, path, offset) => {
+                self.machine_named(&name).disk.bad_pages.add(&path, offset)?;
+            }
             Fault::PowerCutAtSync(name, syncs) => {
                 self.machine_named(&name).disk.syncs_until_power_cut = syncs;
             }

@@ -10,7 +10,7 @@
 //! | `kernel` | threads, processes and the clock; chooses what runs next |
 //! | `calls` | the system calls, by subject |
 //! | `network` | TCP connections with delays and cuts |
-//! | `disk` | writes that are not synced yet, and free space |
+//! | `disk` | writes that are not synced yet, unreadable sectors, and free space |
 //! | `fault` | what a test can do to the machines |
 //! | `ptrace`, `vdso` | nothing: they stop and inspect real threads, and redirect their reads of the clock |
 //!
@@ -24,6 +24,7 @@
 //!   the simulation.
 //! * A power cut takes back writes, but no creation, renaming or removal of a file. Files have real timestamps, and
 //!   processes have real ids.
+//! * An unreadable sector does not fail the reads of a file that is mapped into memory.
 //! * It is no sandbox. A system call that it does not know of reaches the real kernel.
 //! * A seed repeats its run with the same programs at the same path. Another build gives another run.
 

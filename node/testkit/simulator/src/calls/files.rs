@@ -70,8 +70,15 @@ pub(super) fn wait_for(
 }
 
 pub(super) fn read(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error> {
-    let Some((file, metadata)) = file(kernel, call)? else { return Ok(Answer::Execute) };
+    let Some((mut file, metadata)) = file(kernel, call)? else { return Ok(Answer::Execute) };
     if metadata.is_file() {
+        let bad_pages = &kernel.machine_of(call).disk.bad_pages;
+        if call.number == libc::SYS_read && !bad_pages.is_empty() {
+            let offset = file.stream_position()?;
+            if bad_pages.fail_read(&metadata, &(offset..offset + call.arguments[2])) {
+                return Ok(Answer::error(libc::EIO));
+            }
+        }
         // Real processor time and memory would make runs differ. Files of `/proc` have no length.
         let path = || fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()));
         let is_usage = metadata.len() == 0
@@ -85,6 +92,17 @@ pub(super) fn read(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error
         return Ok(Answer::Return(length as i64));
     }
     Ok(wait_for(kernel, call, &file, libc::POLLIN)?.unwrap_or(Answer::Execute))
+}
+
+pub(super) fn read_at(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error> {
+    if kernel.machine_of(call).disk.bad_pages.is_empty() {
+        return Ok(Answer::Execute);
+    }
+    let Some((_, metadata)) = file(kernel, call)? else { return Ok(Answer::Execute) };
+    let [_, _, length, offset, ..] = call.arguments;
+    let fails =
+        kernel.machine_of(call).disk.bad_pages.fail_read(&metadata, &(offset..offset + length));
+    Ok(if fails { Answer::error(libc::EIO) } else { Answer::Execute })
 }
 
 /// The address and the length of each piece that a call writes.
@@ -147,6 +165,9 @@ fn write_to_disk(
     };
     let end = offset + pieces(kernel.access(call), call)?.iter().map(|it| it.1).sum::<u64>();
     let disk = &mut kernel.machine_of(call).disk;
+    if disk.bad_pages.fail_write(metadata, &(offset..end)) {
+        return Ok(Answer::error(libc::EIO));
+    }
     if !disk.allocate(end.saturating_sub(metadata.len())) {
         return Ok(Answer::error(libc::ENOSPC));
     }
