@@ -2,6 +2,7 @@
 //!
 //! [`clock`] is the only source of time and random numbers, and [`backoff`] computes the pauses between retries.
 //! [`files`] makes changes to directories durable, and [`pace`] and [`priority`] slow background work down.
+//! [`salvage`] reads and writes around unreadable sectors.
 //! `http` has the settings of HTTP clients. [`text`] and [`toml_text`] read files that people write, and [`exit`]
 //! defines the exit codes.
 
@@ -13,6 +14,7 @@ pub mod files;
 pub mod http;
 pub mod pace;
 pub mod priority;
+pub mod salvage;
 pub mod terminal;
 pub mod text;
 pub mod toml_text;

@@ -9,12 +9,14 @@
 //! | `peer_events` | tells the chain which peers connect and disconnect |
 //! | `direct` | makes, sends, receives and checks batches |
 //! | `peer_reports`, `identity`, `quorum_height` | ask the peers |
+//! | `later_blocks` | offers the chain the stored blocks behind a damaged one |
 //! | `handle` | lets other parts of the process call the chain |
 
 mod direct;
 mod handle;
 mod identity;
 mod inbox;
+mod later_blocks;
 mod message_service;
 mod peer_events;
 mod peer_reports;
@@ -45,6 +47,7 @@ pub use self::{
 };
 use self::{
     inbox::{Inbox, QueuedMessages},
+    later_blocks::LaterBlocks,
     message_service::MessageService,
     process_host::{PathTasks, ProcessHost, SystemClock},
     request_service::RequestService,
@@ -162,6 +165,7 @@ impl RunningChain {
             runtime.spawn(poll_reports),
             runtime.spawn(peer_events::forward(mesh.events(), list_connected, inbox.clone())),
             runtime.spawn(parts.build_repair().run()),
+            runtime.spawn(parts.build_later_blocks(&inbox, status.clone()).offer()),
         ];
         tasks.extend(parts.start_path_tasks(&mut chain, runtime));
         match plain_role {
@@ -277,6 +281,16 @@ impl ChainParts {
             history: Box::new(move || history.clone()),
             log: repair::log,
         }
+    }
+
+    fn build_later_blocks(
+        &self,
+        inbox: &Inbox,
+        status: watch::Receiver<ChainStatus>,
+    ) -> LaterBlocks {
+        let store = self.store.clone();
+        let founders = self.set().founders();
+        LaterBlocks { store, founders, me: self.me, inbox: inbox.clone(), status }
     }
 
     /// Starts the tasks that bring transactions to the chain, and connects its host with them.

@@ -16,6 +16,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cairn_base::salvage::is_unreadable;
 use cairn_ledger::{
     block::Place,
     erasure::CommittedErasure,
@@ -316,7 +317,9 @@ impl Files {
     /// The file to which a height belongs. An absent or damaged one is empty.
     pub(crate) fn expiring(&self, period: u64, height: Height) -> Result<ExpiringFile, StoreError> {
         let path = self.directory.join(expiring_name(period, height));
-        match fs::read(&path) {
+        let read = fs::read(&path)
+            .or_else(|error| if is_unreadable(&error) { Ok(Vec::new()) } else { Err(error) });
+        match read {
             Ok(bytes) => Ok(decode(&bytes).unwrap_or_else(|| {
                 tracing::warn!(target: LOG_TARGET, height = height.0, "the list of what expires in a block is damaged: other validators must declare its erasure");
                 ExpiringFile::new()

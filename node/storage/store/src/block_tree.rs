@@ -22,6 +22,7 @@ use std::{
 };
 
 use cairn_base::files::open_uncached;
+use cairn_base::salvage::write_over_damage;
 use cairn_ledger::{
     block::Header,
     digest::{self, Frontier, Subtree, subtrees},
@@ -125,7 +126,7 @@ impl Nodes {
         }
         let at = first as usize * NODE_BYTES;
         match &mut self.bytes {
-            Medium::File(file) => file.write_all_at(&nodes, at as u64)?,
+            Medium::File(file) => write_over_damage(file, &nodes, at as u64)?,
             Medium::Memory(bytes) => {
                 bytes.resize(bytes.len().max(at + nodes.len()), 0);
                 bytes[at..][..nodes.len()].copy_from_slice(&nodes);

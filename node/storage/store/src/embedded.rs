@@ -271,9 +271,9 @@ impl StoreWriter for Embedded {
         let next = NextBlock { block, changes };
         self.index.assert_next(&[next]);
         self.index.wait_for_capacity()?;
-        // The sync in `append` commits the block. Another thread encodes its rows meanwhile.
+        // The sync in `store_next` commits the block. Another thread encodes its rows meanwhile.
         let (rows, appended) =
-            pool::join(block.body.len(), || next.encode_rows(), || self.blocks.append(block));
+            pool::join(block.body.len(), || next.encode_rows(), || self.blocks.store_next(block));
         appended?;
         self.blocks.cache_committed(block);
         self.index.commit(&block.header, rows, &changes.state);
@@ -360,7 +360,7 @@ impl Snapshots for Embedded {
         self.index.chunk(height, range)
     }
 
-    /// Builds the new index beside the old one, as a *draft*, appends the block `last` to the log, and then puts the
+    /// Builds the new index beside the old one, as a *draft*, writes the block `last` to the log, and then puts the
     /// draft in place. After a crash before the draft is finished, the store opens with the old index. The log may have
     /// `last` then, but the replay ends at the first block that the log lacks.
     fn install(
@@ -372,11 +372,7 @@ impl Snapshots for Embedded {
         let (draft, state) =
             self.index.build_draft(last, state_root, &self.directory.block_tree, parts)?;
         let _pruning = self.pruning.lock();
-        // The skipped blocks become absent before the append, which gives them places without a record. A read in
-        // between would otherwise report them as damaged.
-        let skipped = self.blocks.log().height().next()..last.header.height;
-        self.blocks.damage().absent.insert_all(skipped);
-        self.blocks.append(last)?;
+        self.blocks.store_after_gap(self.index.height(), last, &self.directory.block_tree)?;
         draft.finish()?;
         // The store begins anew, so the blocks that it had pruned become absent like all others before the snapshot.
         self.blocks.set_pruned(Height(0))?;

@@ -30,8 +30,7 @@ pub(crate) const BUILD_RESERVE_BYTES: u64 = 4 * RESERVE_BYTES;
 /// cannot read it.
 pub(super) fn is_damage(error: &io::Error) -> bool {
     let kinds = [io::ErrorKind::NotFound, io::ErrorKind::UnexpectedEof, io::ErrorKind::InvalidData];
-    let unreadable = rustix::io::Errno::IO.raw_os_error();
-    kinds.contains(&error.kind()) || error.raw_os_error() == Some(unreadable)
+    kinds.contains(&error.kind()) || cairn_base::salvage::is_unreadable(error)
 }
 
 /// Adds the failed action and the path to an error.
@@ -279,6 +278,7 @@ impl Directory {
         let text = match fs::read(&path) {
             Ok(text) => Some(text),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            Err(error) if is_damage(&error) => Some(Vec::new()),
             Err(error) => return Err(io_error("reading", &path)(error)),
         };
         if let Some(format) = text.as_deref().and_then(parse_format)

@@ -155,8 +155,8 @@ pub enum DamagedBlocks {
     /// Opening fails without a change, because there is no peer, or the validator does not run. The embedded store
     /// first tries its backup.
     Refuse,
-    /// The store opens without them. The caller fetches [`crate::Maintenance::damaged`] and the blocks after the
-    /// last one from peers.
+    /// The store opens without them, perhaps with an earlier tip. The caller fetches [`crate::Maintenance::damaged`]
+    /// from peers, and commits the [later blocks](crate::StoreReader::written_block) again.
     Fetch,
 }
 

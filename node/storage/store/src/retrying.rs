@@ -86,6 +86,7 @@ impl StoreReader for RetryingStore {
         fn tips() -> watch::Receiver<Height>;
         fn block_tree() -> Arc<BlockTree>;
         fn prefetch(places: &[Place]);
+        fn last_written() -> Height;
         fn pruned_to() -> Height;
         fn dropped_to() -> Height;
         fn unavailable_because() -> Option<String>;
@@ -99,6 +100,10 @@ impl StoreReader for RetryingStore {
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         self.retry("reading a block", || self.store.block(height))
+    }
+
+    fn written_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        self.retry("reading a block", || self.store.written_block(height))
     }
 
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {

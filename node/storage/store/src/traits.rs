@@ -93,6 +93,18 @@ pub trait StoreReader: Send + Sync + 'static {
     /// The block at a height; `None` at height 0 and above the tip.
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError>;
 
+    /// The last block that the store has written. It is above the tip while a damaged block keeps the later ones out
+    /// of the state, and for a moment during each commit.
+    fn last_written(&self) -> Height {
+        self.tip().height
+    }
+
+    /// A block up to [`Self::last_written`]. One above the tip is decided, but it is no part of the state: it serves only
+    /// peers, and the chain, which verifies and commits it again.
+    fn written_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        self.block(height)
+    }
+
     /// The block at a height, for indexes that follow the store and may be far behind. A store may then skip checks of
     /// data that a checksum covers, and keep the block out of its cache of newer blocks.
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
@@ -285,7 +297,7 @@ pub trait Maintenance {
     /// other program can change.
     fn report_divergence(&self) {}
 
-    /// Committed blocks that are known to be unreadable. Peers have them.
+    /// Written blocks that are known to be unreadable, in ascending order. Peers have them.
     fn damaged(&self) -> Vec<Height> {
         Vec::new()
     }

@@ -21,7 +21,7 @@ const READ_WITHIN: Duration = Duration::from_secs(1);
 /// The maximum size of the blocks in a response, which contains at least one block.
 const ANSWER_BYTES_MAX: usize = BLOCK_BYTES_MAX;
 
-/// Reads the blocks from a height on. `founders` is the number of validators in the genesis, which [`Block::encode`]
+/// Reads the blocks from a height on, also those behind a damaged one that are no part of the state yet. `founders` is the number of validators in the genesis, which [`Block::encode`]
 /// needs for the certificate.
 pub(crate) fn answer(
     store: &dyn Store,
@@ -51,7 +51,7 @@ fn read_blocks(
     let watch = Stopwatch::start();
     let mut height = from;
     while writer.is_empty() || watch.elapsed() < within {
-        let block = match store.block(height) {
+        let block = match store.written_block(height) {
             Ok(Some(block)) => block,
             Ok(None) => break,
             // The blocks before a damaged one are a valid response.

@@ -10,11 +10,10 @@
 use std::{
     fs::{self, File},
     io,
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::in_file;
+use cairn_base::{files::in_file, salvage::write_over_damage};
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::ChainId,
@@ -83,7 +82,8 @@ impl HighWaterMark {
     /// Opens the record for writing. Its vote and its entry stay until each is set, so that a kill between the two
     /// hides no loss. A file or link at the path that cannot be opened is replaced.
     pub(crate) fn open(path: &Path, chain: ChainId) -> io::Result<Self> {
-        let open = || File::options().write(true).create(true).truncate(false).open(path);
+        let open =
+            || File::options().read(true).write(true).create(true).truncate(false).open(path);
         let file = match open() {
             Ok(file) => file,
             // The file may be intact, and only closed to this user. Replacing it would lose the record.
@@ -130,7 +130,7 @@ impl HighWaterMark {
         let HighWater { vote, entry } = state.recorded();
         write_vote(&mut writer, &vote);
         write_optional_log_id(&mut writer, entry.as_ref());
-        self.file.write_all_at(&seal(&self.chain, &writer.finish()), 0)
+        write_over_damage(&self.file, &seal(&self.chain, &writer.finish()), 0)
     }
 }
 

@@ -58,6 +58,8 @@ impl StoreReader for ChangingStore {
         fn block_tree() -> Arc<crate::BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
         fn block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
+        fn last_written() -> Height;
+        fn written_block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
         fn block_to_index(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
         fn header(height: Height) -> Result<Option<Header>, StoreError>;
         fn transaction(place: Place) -> Result<Option<Arc<[u8]>>, StoreError>;

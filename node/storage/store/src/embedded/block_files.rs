@@ -1,7 +1,9 @@
 //! The stored blocks: the log, a cache in front of it, and the blocks that it lacks. Damage is
 //! detected when a block is read, and the block is replaced by the copy of a peer.
 //!
-//! `embedded/damage.rs` lists the blocks that the log lacks.
+//! `embedded/damage.rs` lists the blocks that the log lacks, and [`writing`] stores the blocks above the tip.
+
+mod writing;
 
 use std::{
     path::{Path, PathBuf},
@@ -90,12 +92,6 @@ impl BlockFiles {
 
     pub(super) fn damage(&self) -> MutexGuard<'_, Damage> {
         self.damage.lock()
-    }
-
-    /// Writes and syncs a block above the last one.
-    pub(super) fn append(&self, block: &Block) -> Result<(), StoreError> {
-        let payload = packed_block::pack(block, self.genesis.validators().len());
-        self.log.append(block.header.height, &[&payload])
     }
 
     /// Held while records are replaced, moved or dropped. Commits and reads do not need it.
@@ -261,21 +257,39 @@ impl BlockFiles {
         certified::check(block, &self.genesis)?;
         // The block must fit between its stored neighbours, as far as these can be read. Its certificate proves it in
         // any case. From protocol 2 on, that proof is the duty of the caller of `Maintenance::repair`.
+        let tip = tip();
+        let stored_id = self.id_of(height, &tip);
+        // The caller knows the validators only up to the block after the tip, so the next block must prove a later one.
+        if stored_id.is_none() && height > tip.height.next() {
+            return Err(StoreError::Unreachable(format!(
+                "block {height} waits for the blocks before it"
+            )));
+        }
         let parent_height = Height(height.0 - 1);
         let stored_parent =
             self.read_header(parent_height).ok().flatten().map(|header| header.id());
-        check_same_id(height, self.id_of(height, &tip()), block.header.id())?;
+        check_same_id(height, stored_id, block.header.id())?;
         check_same_id(parent_height, stored_parent, block.header.parent)?;
-        let payload = packed_block::pack(block, self.genesis.validators().len());
+        let payload = self.pack(block);
         let _rewriting = self.rewriting();
         // Another thread may have repaired or pruned the block during the checks.
         if !self.lacks(height) {
             return Ok(false);
         }
-        self.log.write_again(height, &payload)?;
+        self.replace(height, &payload)?;
+        Ok(true)
+    }
+
+    fn pack(&self, block: &Block) -> Vec<u8> {
+        packed_block::pack(block, self.genesis.validators().len())
+    }
+
+    /// Writes a new record of a block that is in the log. The caller holds [`Self::rewriting`].
+    fn replace(&self, height: Height, payload: &[u8]) -> Result<(), StoreError> {
+        self.log.write_again(height, payload)?;
         self.uncache(|cached| cached == height);
         self.damage.lock().remove(height);
-        Ok(true)
+        Ok(())
     }
 
     /// The id of a block according to the next block, if that can be read.

@@ -18,6 +18,8 @@ pub(super) struct Damage {
     /// Blocks before the snapshot that the store began with, which were not fetched yet. They are not
     /// counted as damaged.
     pub(super) absent: Heights,
+    /// Blocks above the tip that the store had pruned before it was [reset](super::opening). They need no repair.
+    pub(super) dropped: Heights,
     /// Those of `heights` whose checksums are right, but in which a caller has found a fault, such as a false mark of
     /// erasure. They must not be served.
     pub(super) distrusted: BTreeSet<Height>,
@@ -36,8 +38,9 @@ pub(super) struct Damage {
 impl Damage {
     /// Starts with the blocks that were damaged, and absent, when the store was opened.
     pub(super) fn new(
-        lacking: impl Iterator<Item = Height>,
+        lacking: Vec<Height>,
         is_absent: impl Fn(Height) -> bool,
+        dropped: Heights,
     ) -> Self {
         let mut heights = BTreeSet::new();
         let mut absent = Heights::default();
@@ -48,7 +51,7 @@ impl Damage {
                 heights.insert(height);
             }
         }
-        Self { found: heights.len() as u64, heights, absent, ..Self::default() }
+        Self { found: heights.len() as u64, heights, absent, dropped, ..Self::default() }
     }
 
     /// Whether a block has to come from a peer.
@@ -58,7 +61,10 @@ impl Damage {
 
     /// Records a damaged block. Returns whether it is new and does not follow the last one found.
     pub(super) fn add(&mut self, height: Height) -> bool {
-        if self.absent.contains(height) || !self.heights.insert(height) {
+        if self.absent.contains(height)
+            || self.dropped.contains(height)
+            || !self.heights.insert(height)
+        {
             return false;
         }
         self.found += 1;
@@ -70,6 +76,7 @@ impl Damage {
     /// Records that a damaged or absent block is stored.
     pub(super) fn remove(&mut self, height: Height) {
         self.absent.remove(height);
+        self.dropped.remove(height);
         self.distrusted.remove(&height);
         if self.heights.remove(&height) {
             self.repaired += 1;
@@ -83,6 +90,14 @@ impl Damage {
         self.absent.remove_all(Height(0)..to.next());
         self.heights = self.heights.split_off(&to.next());
         self.distrusted = self.distrusted.split_off(&to.next());
+        self.assert_counts();
+    }
+
+    /// Forgets the blocks of an abandoned branch, from a height on. A damaged one counts as repaired.
+    pub(super) fn forget_from(&mut self, first: Height) {
+        self.repaired += self.heights.split_off(&first).len() as u64;
+        self.distrusted.split_off(&first);
+        self.dropped.remove_all(first..Height(u64::MAX));
         self.assert_counts();
     }
 

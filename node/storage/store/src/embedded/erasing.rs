@@ -69,12 +69,6 @@ impl Scrub {
     ) -> Result<(), StoreError> {
         let log = self.blocks.log();
         let tip = self.index.height();
-        // Compaction would remove the records that a truncation has cut off, which may be the last intact copies.
-        if log.has_truncated_records() {
-            return Err(StoreError::Unreachable(
-                "it first fetches the blocks after a damaged one".to_owned(),
-            ));
-        }
         let mut by_segment = BTreeMap::<u32, BTreeSet<Height>>::new();
         for &height in heights.iter().filter(|height| **height <= tip) {
             if let Some(span) = log.span(height)? {

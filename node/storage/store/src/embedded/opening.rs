@@ -2,8 +2,8 @@
 //!
 //! The recovery from damage depends on two facts: whether the store [has peers](DamagedBlocks::has_peers), and whether
 //! it has pruned blocks.
-//! * Peers send damaged blocks: one at a time if the index has their rows. Otherwise the log ends before the first
-//!   damaged block, and the chain fetches the rest. A store without peers [takes them from its backup](super::refill).
+//! * Peers send damaged blocks, one at a time. If the index lacks the rows of one, the tip is the block before it, and
+//!   the later blocks wait in the log. A store without peers [takes them from its backup](super::refill).
 //! * A damaged index is rebuilt from the blocks. For the pruned ones, that needs the backup.
 //! * A pruned store that cannot rebuild its index is *reset*: it sets the index aside, and opens at height 0, from
 //!   where peers bring it up to date. Without peers it does not open.
@@ -285,15 +285,16 @@ impl Opening<'_> {
         // lost, so that it does not open with an empty state.
         let pruned_before_reset = if self.has_peers() { before_reset } else { NO_RESET };
         let (log, missing) = self.open_log(&saved, *pruned_to, pruned_before_reset)?;
-        let Replayed { head, damaged_tip } =
+        let Replayed { head, damaged } =
             self.replay(index, &log, *pruned_to, pruned_before_reset)?;
         // An index that was set aside is kept until the store has all its blocks again.
-        if pruned_before_reset == NO_RESET && !log.has_truncated_records() {
+        if pruned_before_reset == NO_RESET && head.tip.height == log.height() {
             self.index_directory.remove_aside();
         }
-        let kept = pruned_to.next()..=head.tip.height;
-        let lacking =
-            damaged_tip.into_iter().chain(missing.iter()).filter(|height| kept.contains(height));
+        let mut dropped = Heights::default();
+        dropped.insert_all(head.tip.height.next()..pruned_before_reset.next());
+        let is_kept = |height: &Height| *height > *pruned_to && !dropped.contains(*height);
+        let lacking = Vec::from_iter(damaged.into_iter().chain(missing.iter()).filter(is_kept));
         // If the store began with a snapshot, a lacking block before that is absent: it was never fetched. The block of
         // the snapshot itself counts as damaged instead, because it may be the tip. A validator starts if its tip is
         // damaged, but not if it is absent.
@@ -301,7 +302,7 @@ impl Opening<'_> {
             head.index.progress(|progress| progress.is_unread(height) && height < progress.snapshot)
         };
         let genesis = Arc::clone(&self.genesis);
-        let damage = Damage::new(lacking, is_absent);
+        let damage = Damage::new(lacking, is_absent, dropped);
         let blocks = BlockFiles::new(genesis, log, damage, self.has_peers(), self.findings.clone());
         blocks.set_pruned(*pruned_to)?;
         Ok((blocks, head))
@@ -321,7 +322,7 @@ impl Opening<'_> {
         Log::open(self.blocks, &chain, bytes, known, self.on_damage, self.findings)
     }
 
-    /// Brings the index up to the last block of the log. If the index does not match the blocks, or turns out to be
+    /// Brings the index up to the last block of the log, or to the first damaged one. If the index does not match the blocks, or turns out to be
     /// damaged, the replay begins again with an empty one.
     fn replay(
         &self,

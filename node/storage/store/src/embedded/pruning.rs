@@ -24,8 +24,7 @@ impl Embedded {
             self.index.prepare_pruning(to)?;
             self.blocks.set_pruned(to)?;
         }
-        // A segment whose records a truncation has cut off looks empty, but may have the last intact copies.
-        if log.pruned_to() > Height(0) && !log.has_truncated_records() {
+        if log.pruned_to() > Height(0) {
             self.remove_segments()?;
         }
         Ok(log.pruned_to())

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use cairn_ledger::{
     block::{Block, Header, Place},
     ids::Height,
+    planted,
 };
 
 use super::{Embedded, replay::Decode};
@@ -25,6 +26,17 @@ impl StoreReader for Embedded {
             self.blocks.cache_read(block, revision);
         }
         Ok(block)
+    }
+
+    fn last_written(&self) -> Height {
+        self.blocks.log().height()
+    }
+
+    fn written_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        if height <= self.index.height() || planted!(DamageHidesLaterBlocks) {
+            return self.block(height);
+        }
+        self.blocks.block(height, Block::decode)
     }
 
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {

@@ -116,12 +116,12 @@ impl KeptBlocks for KeptLog<'_> {
     }
 }
 
-/// The state at the last block.
+/// The state after the last block that could be replayed.
 #[derive(Debug)]
 pub(super) struct Replayed {
     pub(super) head: Head,
-    /// The last block, if it could not be read.
-    pub(super) damaged_tip: Option<Height>,
+    /// The last block, and the one after it at which the replay has ended, if they could not be read.
+    pub(super) damaged: Vec<Height>,
 }
 
 /// The input of a replay.
@@ -136,8 +136,8 @@ pub(super) struct Replay<'a> {
 }
 
 impl Replay<'_> {
-    /// Brings an index up to the last block. In a store with peers, the log is truncated before the first damaged
-    /// block, because the later blocks cannot be replayed without it.
+    /// Brings an index up to the last block. In a store with peers, the replay ends before the first damaged block.
+    /// The later blocks stay in the log, and the chain commits them again once that one is repaired.
     pub(super) fn run(&self, index: Index) -> Result<Replayed, StoreError> {
         let log = self.blocks.log;
         // An index without a state is empty: the caller has replaced any other.
@@ -148,7 +148,7 @@ impl Replay<'_> {
             let next = index.height().next();
             let to = Height(next.0 + CHUNK_BLOCKS - 1).min(log.height());
             for (height, parsed) in (next.0..).map(Height).zip(self.blocks.parse_range(next, to)) {
-                match parsed {
+                match parsed.and_then(|parsed| self.check_follows(&index, parsed)) {
                     Ok(ParsedBlock { header, rows }) => {
                         let with_past = |state: &StateHash| self.compute_past(state, height);
                         let origin = self.blocks.origin();
@@ -160,8 +160,10 @@ impl Replay<'_> {
                             let path = damaged_path(&error, self.blocks.directory);
                             self.findings.add(Problem::DamagedBlock(height), path, &error);
                         }
-                        log.truncate(Height(height.0 - 1));
-                        break;
+                        index.flush_above(self.limits.replay_weight())?;
+                        let mut replayed = self.finish(index, state)?;
+                        replayed.damaged.push(height);
+                        return Ok(replayed);
                     }
                     Err(error) => return Err(error),
                 }
@@ -169,6 +171,16 @@ impl Replay<'_> {
             index.flush_above(self.limits.replay_weight())?;
         }
         self.finish(index, state)
+    }
+
+    /// Fails for a block that is not the child of the index's last block. If the file `places` is lost, the scan finds
+    /// the records of an abandoned branch again.
+    fn check_follows(&self, index: &Index, block: ParsedBlock) -> Result<ParsedBlock, StoreError> {
+        let Header { height, parent, .. } = block.header;
+        if height > Height(1) && parent != index.progress(|progress| progress.block) {
+            return Err(self.blocks.diverged(height, "does not follow from the block before it"));
+        }
+        Ok(block)
     }
 
     /// From protocol 4 on, the hash of the state also covers the earlier blocks, its [`past`]. This adds them to the
@@ -182,28 +194,28 @@ impl Replay<'_> {
     }
 
     fn finish(&self, index: Index, state: StateHash) -> Result<Replayed, StoreError> {
-        let height = self.blocks.log.height();
+        let height = index.height();
         let index = Arc::new(index);
         if height == Height(0) {
             // A chain that begins in protocol 4 has its past at height 0, and so another root than `Tip::genesis` has.
             let tip = Tip { state_root: state.root(), ..Tip::genesis(self.blocks.genesis.chain()) };
             return Ok(Replayed {
                 head: Head { tip, header: None, state, index },
-                damaged_tip: None,
+                damaged: Vec::new(),
             });
         }
-        let mut damaged_tip = None;
+        let mut damaged = Vec::new();
         let indexed = index.progress(|progress| progress.header.clone());
         // The index has a copy of the last header, with which the store can start while a peer sends that block.
         let header = match (self.read_last_header(height), indexed) {
             (Err(StoreError::Corrupt { .. }), Some(indexed)) if self.on_damage.has_peers() => {
-                damaged_tip = Some(height);
+                damaged.push(height);
                 indexed
             }
             (stored, _) => stored?,
         };
         let tip = Tip::after(&header, state.root());
-        Ok(Replayed { head: Head { tip, header: Some(header), state, index }, damaged_tip })
+        Ok(Replayed { head: Head { tip, header: Some(header), state, index }, damaged })
     }
 
     /// The header of the last block, after a check of its certificate if the validators of the genesis

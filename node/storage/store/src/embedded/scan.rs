@@ -7,23 +7,25 @@
 //! continues at the next intact one, so that one damaged block does not hide those behind it. A
 //! block may have several records, because a damaged one is written again at the end of the log;
 //! the last intact one counts.
+//!
+//! An unreadable sector counts as a damaged one within a record. Behind the last record it only ends the segment.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, File},
+    fs::File,
     io,
     ops::Range,
     path::Path,
 };
 
+use cairn_base::salvage::Salvaged;
 use cairn_ledger::ids::Height;
 
 use super::{
     heights::Heights,
     record::{Framing, RecordHeader, SECTOR, SectorState},
     segments::{
-        KnownHeights, Span, is_compacted, places::Places, read_back, read_padded, segment_lengths,
-        segment_path,
+        KnownHeights, Span, is_compacted, places::Places, read_back, segment_lengths, segment_path,
     },
 };
 use crate::{
@@ -89,7 +91,7 @@ struct LastRecord {
 struct SegmentEnd {
     segment: u32,
     sector: u32,
-    bytes: Vec<u8>,
+    rest: Salvaged,
 }
 
 impl Scan<'_> {
@@ -122,11 +124,11 @@ impl Scan<'_> {
             absent_to,
         };
         let mut end =
-            SegmentEnd { segment: first_segment, sector: first_sector, bytes: Vec::new() };
+            SegmentEnd { segment: first_segment, sector: first_sector, rest: Salvaged::default() };
         for segment in segments_to_walk(&lengths, first_segment, last_used) {
             let from = if segment == first_segment { first_sector } else { 0 };
             end = self.walk(segment, from, &mut state)?;
-            if segment < last_used && end.bytes.iter().any(|byte| *byte != 0) {
+            if segment < last_used && !is_blank(&end.rest) {
                 let what = "no block begins here, and later ones are there";
                 state.note_unreadable(&segment_path(self.directory, segment), end.sector, what);
             }
@@ -165,13 +167,13 @@ impl Scan<'_> {
         Ok(format!("blocks {shown}{more} are intact"))
     }
 
-    /// The last segment that is compacted, or has data in its first sector. Later ones were created in advance.
+    /// The last segment that is compacted, or whose first sector has data or is unreadable. Later ones were created in advance.
     fn last_used(&self, lengths: &BTreeMap<u32, u64>) -> Result<Option<u32>, StoreError> {
         for (&number, &length) in lengths.iter().rev() {
             let path = segment_path(self.directory, number);
             let file = File::open(&path).map_err(io_error("opening", &path))?;
-            let first = read_padded(&file, 0, SECTOR).map_err(io_error("reading", &path))?;
-            if is_compacted(length) || first.iter().any(|byte| *byte != 0) {
+            let first = Salvaged::read(&file, 0, SECTOR).map_err(io_error("reading", &path))?;
+            if is_compacted(length) || !is_blank(&first) {
                 return Ok(Some(number));
             }
         }
@@ -190,13 +192,13 @@ impl Scan<'_> {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 state.note_unreadable(&path, 0, "the segment is missing");
-                return Ok(SegmentEnd { segment, sector: from, bytes: Vec::new() });
+                return Ok(SegmentEnd { segment, sector: from, rest: Salvaged::default() });
             }
             Err(error) => return Err(io_error("opening", &path)(error)),
         };
         let read = |sector: u32, length: usize| {
             let at = u64::from(sector) * SECTOR as u64;
-            read_padded(&file, at, length).map_err(io_error("reading", &path))
+            Salvaged::read(&file, at, length).map_err(io_error("reading", &path))
         };
         let length = file.metadata().map_err(io_error("looking at", &path))?.len();
         // The erased form of a transaction may be longer than the original, so a compacted segment may be larger than
@@ -216,14 +218,16 @@ impl Scan<'_> {
         loop {
             let left = end.saturating_sub(u64::from(sector) * SECTOR as u64);
             if left < SECTOR as u64 {
-                return Ok(SegmentEnd { segment, sector, bytes: Vec::new() });
+                return Ok(SegmentEnd { segment, sector, rest: Salvaged::default() });
             }
-            let first = read(sector, SECTOR)?;
+            let first = read(sector, SECTOR)?.bytes;
             if let Some((height, span)) = record_at(state, sector, &first) {
                 // A second record of a block counts only if it is intact, so that it never hides an intact first one.
                 let places = &state.places;
                 let needs_no_check = height > places.height() || places.get(height) == Some(span);
-                if needs_no_check || self.is_intact(height, &read(sector, span.bytes() as usize)?) {
+                if needs_no_check
+                    || self.is_intact(height, &read(sector, span.bytes() as usize)?.bytes)
+                {
                     state.place(height, span);
                 }
                 sector = span.end();
@@ -232,11 +236,11 @@ impl Scan<'_> {
             // No record begins here. The scan continues at the next sector that begins one.
             let rest = read(sector, usize::try_from(left).expect("a segment fits memory"))?;
             let next = (sector..)
-                .zip(rest.chunks_exact(SECTOR))
+                .zip(rest.bytes.chunks_exact(SECTOR))
                 .skip(1)
                 .find(|(sector, bytes)| record_at(state, *sector, bytes).is_some());
             let Some((next, _)) = next else {
-                return Ok(SegmentEnd { segment, sector, bytes: rest });
+                return Ok(SegmentEnd { segment, sector, rest });
             };
             state.note_unreadable(&path, sector, "no block begins here, and later ones are there");
             sector = next;
@@ -279,7 +283,7 @@ impl Scan<'_> {
         let mut damage = None;
         let next = places.height().next();
         let mut last_written = committed;
-        match self.classify_rest(next, &end.bytes, committed) {
+        match self.classify_rest(next, &end.rest.bytes, committed) {
             AfterLastRecord::Nothing => {}
             AfterLastRecord::Torn(sectors) => torn.push(Span { sectors, ..after_last_record }),
             AfterLastRecord::Damaged => {
@@ -302,14 +306,15 @@ impl Scan<'_> {
                 }
             }
         }
-        if damage.is_some() {
-            // Damaged data is not overwritten, because it may still be useful.
+        let is_unusable = damage.is_some() || !end.rest.is_whole();
+        if is_unusable {
+            // Damaged data is not overwritten, because it may still be useful. A write to an unreadable page may fail.
             torn.clear();
         }
         let is_closed = lengths.get(&tail.segment).is_some_and(|length| is_compacted(*length));
         // Nothing is appended to a compacted segment, or behind damage in or after the last record. The log then goes
         // on in an empty segment. The damage of an earlier block, which is found below, does not move the tail.
-        if damage.is_some() || is_closed {
+        if is_unusable || is_closed {
             tail = Span { segment: self.empty_after(end.segment, lengths)?, ..Span::default() };
         }
         // Committed blocks that were not found get places without sectors, so that they are listed as missing.
@@ -359,10 +364,13 @@ impl Scan<'_> {
             }
             Err(error) => return Err(io_error("opening", &path)(error)),
         };
-        let record = read_padded(&file, last.offset(), last.bytes() as usize)
+        let record = Salvaged::read(&file, last.offset(), last.bytes() as usize)
             .map_err(io_error("reading", &path))?;
+        if !record.is_whole() {
+            return Ok(SectorState::Damaged);
+        }
         let mut worst = SectorState::Intact;
-        for (number, sector) in record.chunks(SECTOR).enumerate() {
+        for (number, sector) in record.bytes.chunks(SECTOR).enumerate() {
             match self.framing.sector_state(height, number, sector) {
                 SectorState::Intact => {}
                 SectorState::Unwritten => worst = SectorState::Unwritten,
@@ -375,17 +383,21 @@ impl Scan<'_> {
     /// The first segment after the given one that contains no data.
     fn empty_after(&self, segment: u32, lengths: &BTreeMap<u32, u64>) -> Result<u32, StoreError> {
         for number in segment + 1.. {
-            if !lengths.contains_key(&number) {
-                return Ok(number);
-            }
+            let Some(&length) = lengths.get(&number) else { return Ok(number) };
             let path = segment_path(self.directory, number);
-            let bytes = fs::read(&path).map_err(io_error("reading", &path))?;
-            if bytes.iter().all(|byte| *byte == 0) {
+            let whole =
+                File::open(&path).and_then(|file| Salvaged::read(&file, 0, length as usize));
+            if is_blank(&whole.map_err(io_error("reading", &path))?) {
                 return Ok(number);
             }
         }
         unreachable!("there are fewer segments than numbers")
     }
+}
+
+/// Whether a part of a segment is readable, and was never written.
+fn is_blank(part: &Salvaged) -> bool {
+    part.is_whole() && part.bytes.iter().all(|byte| *byte == 0)
 }
 
 /// The segments from `first` to `last` that have a file, and the first of each gap, which is reported as missing.

@@ -44,7 +44,7 @@ use parking_lot::{Mutex, RwLock};
 
 pub(super) use self::{
     compaction::is_compacted,
-    files::{are_of_chain, read_back, read_padded, segment_lengths, segment_path},
+    files::{are_of_chain, read_back, segment_lengths, segment_path},
     reading::binary_form,
     survey::Survey,
 };
@@ -135,8 +135,6 @@ pub(super) struct Log {
     names: RwLock<()>,
     /// The last pruned block. It is 0 until the opening calls [`Log::set_pruned`].
     pruned_to: AtomicU64,
-    /// The height that the log had before the last [`Log::truncate`]; 0 if there was none.
-    height_before_truncation: Mutex<Height>,
     /// For each segment in which [`Log::has_leftovers`] has found none, the end of the records that were in use when
     /// it began. While they still end there, the zeros behind them are not read again.
     zeros_from: Mutex<BTreeMap<u32, u64>>,
@@ -234,7 +232,6 @@ impl Log {
             has_lost_places: AtomicBool::default(),
             names: RwLock::default(),
             pruned_to: AtomicU64::default(),
-            height_before_truncation: Mutex::new(Height(0)),
             zeros_from: Mutex::default(),
             tail: Mutex::new(Tail {
                 segment,
@@ -263,20 +260,17 @@ impl Log {
         self.read_places(|places| places.spans(page.clone()))
     }
 
-    /// Ends the log at a height. The records of later blocks stay in the files. The next opening finds them again
-    /// unless a block was appended meanwhile, because its scan begins behind the record of the last block.
+    /// Ends the log at a height, because the later blocks are of an abandoned branch. Their records stay in the files
+    /// as leftovers.
     pub(super) fn truncate(&self, height: Height) {
-        *self.height_before_truncation.lock() = self.height();
-        let places = &mut *self.places.write();
+        let _moving = self.moving.lock();
+        let mut places = self.places.write();
         places.truncate(height);
-        // Ignore errors: the file `places` then keeps the entries of the later blocks, whose records are still there.
+        // Ignore errors: the file `places` then keeps the entries of the later blocks, and the next start finds that
+        // they do not follow.
         let _ = places.save();
-    }
-
-    /// Whether the files have records that [`Log::truncate`] has cut off, and whose blocks were not fetched again yet.
-    /// They may be the last intact copies, so nothing may remove them.
-    pub(super) fn has_truncated_records(&self) -> bool {
-        self.height() < *self.height_before_truncation.lock()
+        drop(places);
+        self.zeros_from.lock().clear();
     }
 
     /// Writes and syncs the record of a block above the last one. Blocks in between are missing. After a failed write

@@ -3,6 +3,7 @@ mod damage;
 mod erasing;
 mod findings;
 mod joining;
+mod later_blocks;
 mod packed;
 mod places;
 mod pruning;

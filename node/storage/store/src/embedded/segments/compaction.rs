@@ -18,11 +18,14 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::files::{RESERVE_BYTES, check_room};
+use cairn_base::{
+    files::{RESERVE_BYTES, check_room},
+    salvage::Salvaged,
+};
 use cairn_ledger::ids::Height;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::{Log, Payload, SECTOR, Span, read_back, read_padded, segment_path, usage::Usage};
+use super::{Log, Payload, SECTOR, Span, read_back, segment_path, usage::Usage};
 use crate::{
     StoreError,
     embedded::record::SectorState,
@@ -210,7 +213,7 @@ impl Log {
 
     /// Reads a record. Damaged sectors stay damaged but lose their bytes, which may be another block's.
     fn read_intact_sectors(&self, file: &File, height: Height, span: &Span) -> io::Result<Vec<u8>> {
-        let mut record = read_padded(file, span.offset(), span.bytes() as usize)?;
+        let mut record = Salvaged::read(file, span.offset(), span.bytes() as usize)?.bytes;
         for (number, sector) in record.chunks_mut(SECTOR).enumerate() {
             if self.framing.sector_state(height, number, sector) != SectorState::Intact {
                 // Zeros would look like a write that a crash has interrupted.

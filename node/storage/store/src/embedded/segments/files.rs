@@ -9,7 +9,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::check_room;
+use cairn_base::{
+    files::check_room,
+    salvage::{Salvaged, read_padded},
+};
 use cairn_ledger::ids::ChainId;
 
 use super::{Framing, SECTOR, Span};
@@ -135,8 +138,8 @@ pub(in crate::embedded) fn are_of_chain(
         if path.extension().is_none_or(|extension| extension != "seg") {
             continue;
         }
-        let first = File::open(&path).and_then(|file| read_padded(&file, 0, SECTOR));
-        let first = first.map_err(io_error("reading", &path))?;
+        let first = File::open(&path).and_then(|file| Salvaged::read(&file, 0, SECTOR));
+        let first = first.map_err(io_error("reading", &path))?.bytes;
         if framing.header(&first).is_some() {
             return Ok(Some(true));
         }
@@ -152,19 +155,4 @@ pub(in crate::embedded) fn read_back(
     length: usize,
 ) -> Result<Vec<u8>, StoreError> {
     File::open(path).and_then(|file| read_padded(&file, at, length)).map_err(read_error(path, at))
-}
-
-/// Reads bytes. Those after the end of the file are zero.
-pub(in crate::embedded) fn read_padded(file: &File, at: u64, length: usize) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; length];
-    let mut filled = 0;
-    while filled < length {
-        match file.read_at(&mut bytes[filled..], at + filled as u64) {
-            Ok(0) => break,
-            Ok(read) => filled += read,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(bytes)
 }

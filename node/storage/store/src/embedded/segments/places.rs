@@ -25,14 +25,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::sync_directory;
+use cairn_base::{
+    files::sync_directory,
+    salvage::{read_padded, write_over_damage},
+};
 use cairn_ledger::{
     encoding::{Reader, Writer},
     ids::Height,
 };
 use parking_lot::Mutex;
 
-use super::{Span, files::is_named, read_padded, usage::Usage};
+use super::{Span, files::is_named, usage::Usage};
 use crate::{StoreError, files::replace};
 
 pub(in crate::embedded) const FILE: &str = "places";
@@ -373,7 +376,8 @@ impl Places {
         // The entries of the last blocks are synced first, so that a crash cannot lose them and keep the changed entry.
         // If that became the last entry, a start would scan only behind its new record, and miss the records of the
         // later blocks, which lie before it.
-        if self.unsynced() > 0 {
+        // The same holds for the new places of earlier blocks, if the last block moves.
+        if self.unsynced() > 0 || (self.has_moved && height == self.height) {
             let _ = self.save();
         }
         self.set(height, span);
@@ -423,7 +427,7 @@ impl Places {
                 }
                 entries.push(span.encode(*height));
             }
-            file.write_all_at(entries.as_flattened(), offset_of(first))?;
+            write_over_damage(file, entries.as_flattened(), offset_of(first))?;
             self.unwritten = self.unwritten.split_off(&Height(first.0 + entries.len() as u64));
         }
         Ok(())
@@ -445,7 +449,7 @@ impl Places {
         };
         // The checkpoint needs no sync of its own. If a crash loses it, the next start goes by the earlier one, and
         // checks more entries.
-        file.write_all_at(&checkpoint.encode(), 0)?;
+        write_over_damage(file, &checkpoint.encode(), 0)?;
         if self.is_draft {
             file.sync_all()?;
             fs::rename(self.directory.join(DRAFT), self.directory.join(FILE))?;

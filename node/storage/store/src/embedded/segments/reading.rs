@@ -12,6 +12,7 @@
 
 use std::{fs::File, ops::Range, path::PathBuf, sync::Arc};
 
+use cairn_base::salvage::read_padded;
 use cairn_ledger::{
     block::{self, Block, Header},
     encoding::Reader,
@@ -19,7 +20,7 @@ use cairn_ledger::{
     limits::STORED_TRANSACTION_BYTES_MAX,
 };
 
-use super::{Framing, Log, SECTOR, Span, read_padded, segment_path};
+use super::{Framing, Log, SECTOR, Span, segment_path};
 use crate::{
     StoreError,
     files::{corrupt, read_error},

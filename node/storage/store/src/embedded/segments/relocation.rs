@@ -11,7 +11,7 @@ use std::{
     sync::atomic::Ordering::Relaxed,
 };
 
-use cairn_base::{files::open_uncached, pace::Pace};
+use cairn_base::{files::open_uncached, pace::Pace, salvage::Salvaged};
 use cairn_ledger::ids::Height;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -19,7 +19,7 @@ use super::{
     Framing, Log, SECTOR, Span,
     compaction::{HASH_BYTES, hash_of, is_compacted},
     places::{Checkpoint, FILE, Places, digest, pages},
-    read_back, read_padded, segment_lengths, segment_path,
+    read_back, segment_lengths, segment_path,
 };
 use crate::{StoreError, embedded::heights::Heights, files::io_error};
 
@@ -227,7 +227,8 @@ impl Segments<'_> {
             let mut records = BTreeMap::new();
             let mut span = Span { segment, ..Span::default() };
             while span.offset() + SECTOR as u64 <= length {
-                let header = self.framing.header(&read_padded(&file, span.offset(), SECTOR)?);
+                let first = Salvaged::read(&file, span.offset(), SECTOR)?;
+                let header = self.framing.header(&first.bytes);
                 // If no record begins here, the walk continues at the next sector.
                 span.sectors = 1;
                 if let Some(header) = header {

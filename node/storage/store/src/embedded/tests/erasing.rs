@@ -111,19 +111,6 @@ fn copies_from_before_a_repair_and_torn_writes_are_removed() {
 }
 
 #[test]
-fn intact_blocks_after_a_damaged_one_stay_until_they_are_fetched_again() {
-    let (scratch, federation, _) = stored_secrets(4);
-    keep_only_blocks(&scratch.0);
-    let first = files(&scratch.0.join("blocks")).remove(0);
-    let file = fs::File::options().write(true).open(first).unwrap();
-    file.write_all_at(b"damage", 2 * SECTOR as u64 + 100).unwrap();
-    let store = open_fetching(&scratch.0, &federation).unwrap();
-    assert_eq!(store.tip().height, Height(0));
-    assert!(matches!(erase_all(&store), Err(StoreError::Unreachable(_))));
-    assert!(files_with_secret(&store).len() >= 3);
-}
-
-#[test]
 fn commits_and_reads_go_on_during_erasures() {
     let (scratch, federation, mut blocks) = stored_secrets(1);
     let store = open(&scratch.0, &federation).unwrap();
