@@ -24,6 +24,11 @@
 //! were synced by either value, they are damaged, not torn: the votes of that height are not known for certain, and the
 //! validator does not sign there any more.
 //!
+//! # A store that went back
+//!
+//! Damage can leave the store behind the journal. The journal then keeps its height and its records. Nothing is signed
+//! until the store has its blocks again, and then the records are replayed as after any crash.
+//!
 //! # Why `reset` need not sync
 //!
 //! The records of height h are overwritten only once block h is durable in the store, and nothing is ever signed at or
@@ -87,8 +92,8 @@ pub struct Journal {
     /// The file grows in steps of this size, so that a sync rarely has to write metadata. With `None`, it grows with
     /// each write.
     growth_bytes: Option<u64>,
-    /// A crash before this start may have lost signatures up to this height: see [`Journal::learn`]. It is the tip of
-    /// the store at the start if the journal had reached that tip, and otherwise 0.
+    /// A crash before this start may have lost signatures up to this height: see [`Journal::learn`]. It is the last
+    /// block that was ever stored if the journal had reached the tip of the store, and otherwise 0.
     maybe_torn_up_to: Height,
     /// The number of the next generation, if the present one has no secret number.
     secret_generation: u64,

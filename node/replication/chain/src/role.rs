@@ -41,7 +41,7 @@ pub struct Signer {
     pub signs_from: Height,
     /// Records each signature of the key before that is sent.
     pub journal: Journal,
-    /// The records of the journal for the height after the tip.
+    /// The records of the journal. Their height is after the tip, or later if the store has lost blocks.
     pub replay: Vec<JournalRecord>,
 }
 

@@ -105,6 +105,7 @@ impl<H: Host> Chain<H> {
         // examination no longer knows that the body was fetched.
         if (is_fetched || !log_has_bodies)
             && let Some(journal) = &mut self.signing.journal
+            && journal.height() == header.height
         {
             // The record is not durable yet. `sync_before_sending` syncs it before the next message of the machine.
             let batches = self.path.batches_of(header);

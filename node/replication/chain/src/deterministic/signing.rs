@@ -7,11 +7,19 @@
 use cairn_consensus::{
     ValidatorIndex,
     machine::{Input, Machine, Record, Timeouts},
+    message::{self, Message},
 };
-use cairn_ledger::{block::Tip, ids::Height, signature::SigningKey, vote::is_quorum};
+use cairn_ledger::{
+    block::{Body, Tip},
+    ids::{BlockId, Height},
+    signature::SigningKey,
+    validator_set::ValidatorSet,
+    vote::is_quorum,
+};
 
 use super::{Chain, ChainStart, Host, abstention::OwnPrecommits};
 use crate::{
+    executor::Executor,
     fatal::Fatal,
     journal::{Journal, JournalRecord, OwnSignature},
     role::{Role, Signer},
@@ -58,6 +66,8 @@ pub(super) struct SigningState {
     pub(super) journal: Option<Journal>,
     /// The records of the journal, until a signing machine gets them.
     replay: Vec<Record>,
+    /// The bodies of the journal, until the store has the block before their height.
+    bodies: Vec<(BlockId, Body)>,
     pub(super) precommits: OwnPrecommits,
 }
 
@@ -72,8 +82,8 @@ impl SigningState {
         }
     }
 
-    /// The state of a voter, and its key if it may sign at once. The bodies in the journal go to the executor; the
-    /// other records wait for the first machine that signs.
+    /// The state of a voter, and its key if it may sign at once. The bodies in the journal go to the executor at
+    /// their height; the other records wait for the first machine that signs.
     fn for_voter(
         me: ValidatorIndex,
         signer: Signer,
@@ -82,6 +92,7 @@ impl SigningState {
         let Signer { key, signs_from, journal, replay: records } = signer;
         let ChainStart { set, tip, executor, .. } = start;
         let mut replay = Vec::new();
+        let mut bodies = Vec::new();
         for record in records {
             match record {
                 JournalRecord::Input(bytes) => {
@@ -91,9 +102,7 @@ impl SigningState {
                         replay.push(input);
                     }
                 }
-                JournalRecord::Body { block, transactions } => {
-                    executor.restore_body(block, transactions);
-                }
+                JournalRecord::Body { block, transactions } => bodies.push((block, transactions)),
             }
         }
         let is_alone_a_quorum = is_quorum(me.validator(set).power, set.total_power());
@@ -106,10 +115,32 @@ impl SigningState {
             journal: Some(journal),
             precommits: OwnPrecommits::from_journal(&replay, me),
             replay,
+            bodies,
         };
+        state.reach(tip, set, executor);
         let key = state.take_key_if_due(tip.height.next());
         state.is_active = key.is_some();
         (state, key)
+    }
+
+    /// Prepares the records of the journal if their height is the one after `tip`.
+    fn reach(&mut self, tip: &Tip, set: &ValidatorSet, executor: &mut Executor) {
+        let next = tip.height.next();
+        if self.journal.as_ref().is_none_or(|journal| journal.height() != next) {
+            return;
+        }
+        for (block, transactions) in self.bodies.drain(..) {
+            executor.restore_body(block, transactions);
+        }
+        // A recovery may have abandoned the blocks that the store had lost. The votes of their branch cannot be
+        // continued, and must not be contradicted. Every start finds that again, because the records stay.
+        let mut records = self.replay.iter().filter(|record| record.height() == next);
+        if let Some(held) = &mut self.held_key
+            && !records.all(|record| continues(record, tip, set))
+        {
+            held.signs_from = held.signs_from.max(next.next());
+            self.has_waited = true;
+        }
     }
 
     pub(super) fn is_active(&self) -> bool {
@@ -157,6 +188,21 @@ impl SigningState {
 
     fn has_duplicate(&self) -> bool {
         matches!(self.identity, Identity::Duplicate(_))
+    }
+}
+
+/// Whether a record can belong to the decision of the block after `tip` by these validators.
+fn continues(record: &Record, tip: &Tip, set: &ValidatorSet) -> bool {
+    match record {
+        Record::Vote(vote) => {
+            message::verify(set, &Message::Vote(vote.clone()), vote.validator).is_ok()
+        }
+        Record::ProposedValue { header, valid: true, .. } => header.parent == tip.block,
+        // A liar can propose a block with any parent.
+        Record::ProposedValue { valid: false, .. }
+        | Record::Proposal(_)
+        | Record::TimeoutElapsed { .. }
+        | Record::PolkaCertificate(_) => true,
     }
 }
 
@@ -222,8 +268,8 @@ impl<H: Host> Chain<H> {
         {
             self.signing.held_key = Some(HeldKey { key: SigningKey::from_seed(seed), signs_from });
         }
-        // The records served only to go on signing at the skipped height.
-        self.signing.replay.clear();
+        // Records of a later height stay: the recovery may fail, and the store may get its lost blocks back.
+        self.signing.replay.retain(|record| record.height() > tip.height.next());
         if self.signing.is_active {
             self.replace_machine(None, tip);
             self.announce_work();
@@ -233,6 +279,9 @@ impl<H: Host> Chain<H> {
     /// Replaces the machine by one that signs, if the held key may sign at the height after `tip`. Replaces a signing
     /// machine by one without the key, if another process runs as this validator.
     pub(super) fn update_signer(&mut self, tip: Tip) {
+        if !self.signing.is_active {
+            self.signing.reach(&tip, &self.set, &mut self.executor);
+        }
         let key = self.signing.take_key_if_due(tip.height.next());
         let must_stop_signing = self.signing.is_active && self.signing.has_duplicate();
         if key.is_some() || must_stop_signing {

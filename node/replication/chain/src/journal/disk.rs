@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::in_file;
+use cairn_base::{files::in_file, salvage::is_unreadable};
 use rustix::fs::{FlockOperation, flock};
 
 /// A flat range of bytes with one owner.
@@ -70,7 +70,10 @@ impl Drop for FileDisk {
 
 impl Disk for FileDisk {
     fn read_at(&self, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
-        self.file.read_exact_at(bytes, offset).map_err(in_file(&self.path))
+        // With the path, the error of an unreadable sector would lose its number.
+        let add_path =
+            |error| if is_unreadable(&error) { error } else { in_file(&self.path)(error) };
+        self.file.read_exact_at(bytes, offset).map_err(add_path)
     }
 
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {

@@ -1,12 +1,18 @@
 //! Creates a journal, or opens one and decides from which height on its key may sign.
 //!
-//! That height is the *floor*. It is the height after the last stored block, unless the journal forbids more, is
-//! damaged, or is ahead of the store. [`crate::journal`] explains slots, records and generations.
+//! That height is the *floor*. It is the height after the last block that was ever stored, unless the journal
+//! forbids more or is damaged. [`crate::journal`] explains slots, records and generations.
 
 use std::{fs, io, path::Path};
 
-use cairn_base::files::{in_file, sync_directory_of};
-use cairn_ledger::ids::{ChainId, Height, PublicKey};
+use cairn_base::{
+    files::{in_file, sync_directory_of},
+    salvage::Salvaged,
+};
+use cairn_ledger::{
+    ids::{ChainId, Height, PublicKey},
+    planted,
+};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use super::{
@@ -25,12 +31,12 @@ const GROWTH_BYTES: u64 = 1 << 20;
 /// The state that [`Journal::open`] has recovered from the disk.
 #[derive(Debug)]
 pub struct Recovered {
-    /// The first height at which this node may sign. It is above the height after the tip if the journal may lack
-    /// signatures of that height.
+    /// The first height at which this node may sign. It is the height after `highest_stored_height`, or above it if the
+    /// journal may lack signatures of that height.
     pub may_sign_from: Height,
     /// The highest block that was ever in the store, by the journal.
     pub highest_stored_height: Height,
-    /// The records of the height after the tip, to be replayed in order.
+    /// The records of the height `may_sign_from`, to be replayed in order.
     pub records: Vec<JournalRecord>,
     /// Damage that was repaired, to be logged.
     pub warnings: Vec<String>,
@@ -107,7 +113,7 @@ impl Journal {
         tip: Height,
         secret_generation: u64,
     ) -> Result<(Self, Recovered), JournalError> {
-        let image = read_all(disk.as_ref())?;
+        let Salvaged { bytes: image, unreadable } = read_all(disk.as_ref())?;
         let mut warnings = Vec::new();
         let Scanned {
             mut slot,
@@ -118,6 +124,7 @@ impl Journal {
             highest_generation,
             has_secret,
             is_damaged,
+            has_header,
         } = scan(&owner, &image, tip, &mut warnings)?;
 
         let next = tip.next();
@@ -131,24 +138,24 @@ impl Journal {
             ));
             slot.floor = slot.floor.max(slot.height.next());
         }
-        // The store has lost blocks. The records cannot be replayed on an earlier tip, so they are dropped below, and
-        // with them the votes and the lock of their height. So that height is closed too.
+        slot.floor = slot.floor.max(slot.height);
+        // The store has lost blocks. The records have the votes and the lock of their height, and wait for those blocks.
         if slot.height > next {
             warnings.push(format!(
-                "STORE_ROLLBACK: the store ends at height {tip}, but block {} was stored once; nothing is signed before height {}",
-                highest_stored_height,
-                slot.height.next()
+                "STORE_ROLLBACK: the store ends at height {tip}, but block {highest_stored_height} was stored once; nothing is signed until it is back"
             ));
-            slot.floor = slot.floor.max(slot.height.next());
+            if planted!(RollbackClosesTheHeight) {
+                slot.floor = slot.floor.max(slot.height.next());
+            }
         }
         let may_sign_from = slot.floor;
         // Records are only replayed to go on signing at their height.
-        let can_replay = slot.height == next && may_sign_from == next;
+        let can_replay = may_sign_from == slot.height;
 
         let mut journal = Self {
             disk,
             owner,
-            maybe_torn_up_to: if slot.height >= tip { tip } else { Height(0) },
+            maybe_torn_up_to: if slot.height >= tip { highest_stored_height } else { Height(0) },
             slot,
             slot_page,
             is_slot_page_dirty: false,
@@ -161,6 +168,13 @@ impl Journal {
         // The bytes may be in the page cache only. They must be durable before anything depends on them, and
         // before the other slot is written.
         journal.sync_disk()?;
+        // A write of a whole page makes it readable again. The scan has seen zeros there.
+        for page in unreadable {
+            journal.write_zeros(page.start, page.end - page.start)?;
+        }
+        if !has_header {
+            journal.write(0, &owner.encode_header())?;
+        }
         if !can_replay {
             records = Vec::new();
             // A crash can lose the slot and the first record of a generation, and keep later records. They would

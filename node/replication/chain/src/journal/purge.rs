@@ -14,7 +14,7 @@ impl Journal {
     /// process must end, as after a failed [`Journal::sync`].
     pub fn purge(&mut self) -> Result<(), JournalError> {
         self.sync()?;
-        let image = read_all(self.disk.as_ref())?;
+        let image = read_all(self.disk.as_ref())?.bytes;
         let end = RECORDS_START + self.synced_bytes;
         let stale = usize::try_from(end).ok().and_then(|end| image.get(end..)).unwrap_or_default();
         let Some(last_nonzero) = stale.iter().rposition(|byte| *byte != 0) else { return Ok(()) };

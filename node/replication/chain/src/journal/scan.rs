@@ -4,6 +4,7 @@
 //! A record is *damaged* if it was synced and cannot be read. The *gap* is the first place where no record of the
 //! current generation can be read. [`crate::journal`] has the argument, and the module `layout` the bytes.
 
+use cairn_base::salvage::Salvaged;
 use cairn_ledger::ids::Height;
 
 use super::{
@@ -34,13 +35,19 @@ pub(super) struct Scanned {
     pub(super) has_secret: bool,
     /// Whether a record that was synced cannot be read.
     pub(super) is_damaged: bool,
+    /// Whether the header is intact.
+    pub(super) has_header: bool,
 }
 
-pub(super) fn read_all(disk: &dyn Disk) -> Result<Vec<u8>, JournalError> {
+/// Reads the whole file. An unreadable page reads as zeros, and so is damage like any other.
+pub(super) fn read_all(disk: &dyn Disk) -> Result<Salvaged, JournalError> {
     let length = disk.len().map_err(JournalError::io("measuring"))?;
-    let mut image = vec![0; usize::try_from(length).expect("the file fits memory")];
-    disk.read_at(0, &mut image).map_err(JournalError::io("reading"))?;
-    Ok(image)
+    let read = |at, length| {
+        let mut bytes = vec![0; length];
+        disk.read_at(at, &mut bytes).map(|()| bytes)
+    };
+    Salvaged::read_with(0, usize::try_from(length).expect("the file fits memory"), read)
+        .map_err(JournalError::io("reading"))
 }
 
 /// Reads the newest slot and its records from `image`, which is the whole file. `tip` is that of the store.
@@ -50,8 +57,7 @@ pub(super) fn scan(
     tip: Height,
     warnings: &mut Vec<String>,
 ) -> Result<Scanned, JournalError> {
-    let header = page_at(image, 0).ok_or(JournalError::Corrupt { what: "the header" })?;
-    owner.check_header(header)?;
+    let has_header = check_header(owner, image, warnings)?;
     let (mut slot, slot_page) = read_newest_slot(owner, image, warnings)?;
     let area = image.get(RECORDS_START as usize..).unwrap_or_default();
     if let Some(first) = owner.read_record(area, 0)
@@ -130,7 +136,34 @@ pub(super) fn scan(
         highest_generation,
         has_secret,
         is_damaged,
+        has_header,
     })
+}
+
+/// Returns whether the header is intact. A damaged one is no loss if both slots are, because their checksums prove the
+/// owner and the format.
+fn check_header(
+    owner: &Owner,
+    image: &[u8],
+    warnings: &mut Vec<String>,
+) -> Result<bool, JournalError> {
+    let header = page_at(image, 0).ok_or(JournalError::Corrupt { what: "the header" })?;
+    let is_intact = |page| read_slot(owner, image, page).is_some();
+    match owner.check_header(header) {
+        Err(JournalError::Corrupt { .. })
+            if is_intact(SlotPage::First) && is_intact(SlotPage::Second) =>
+        {
+            warnings.push(
+                "the header of the signing state was damaged, and is written again".to_owned(),
+            );
+            Ok(false)
+        }
+        checked => checked.map(|()| true),
+    }
+}
+
+fn read_slot(owner: &Owner, image: &[u8], page: SlotPage) -> Option<Slot> {
+    owner.read_slot(page_at(image, page.offset())?)
 }
 
 fn read_newest_slot(
@@ -138,9 +171,8 @@ fn read_newest_slot(
     image: &[u8],
     warnings: &mut Vec<String>,
 ) -> Result<(Slot, SlotPage), JournalError> {
-    let read = |page: SlotPage| owner.read_slot(page_at(image, page.offset())?);
-    let first = read(SlotPage::First);
-    let second = read(SlotPage::Second);
+    let first = read_slot(owner, image, SlotPage::First);
+    let second = read_slot(owner, image, SlotPage::Second);
     if first.is_none() || second.is_none() {
         // A crash may tear one slot. It cannot tear both, because only one is written between two syncs.
         warnings.push("one of the two slots of the signing state was torn or damaged".to_owned());

@@ -339,20 +339,40 @@ fn a_lost_write_is_damage_even_if_the_records_of_the_height_before_fill_its_plac
 }
 
 #[test]
-fn a_store_that_lost_blocks_does_not_make_the_journal_sign_again() {
+fn a_store_that_lost_blocks_costs_no_record_and_reopens_no_height() {
     let Run { disk, .. } = run();
-    let (journal, recovered) = open(&disk, 1);
-    assert_eq!(recovered.may_sign_from, Height(5));
-    assert!(recovered.warnings.iter().any(|w| w.starts_with("STORE_ROLLBACK")), "{recovered:?}");
-    for height in 1..=4 {
-        assert!(journal.check(&sign(SignKind::Prevote, height, 9, 1)).is_err());
+    let (_, undamaged) = open(&SimulatedDisk::holding(disk.bytes()), 3);
+    assert!(!undamaged.records.is_empty());
+    for tip in [1, 0, 2] {
+        let (mut journal, recovered) = open(&disk, tip);
+        assert_eq!(recovered.may_sign_from, Height(4));
+        assert_eq!(recovered.records, undamaged.records);
+        assert!(recovered.warnings[0].starts_with("STORE_ROLLBACK"), "{recovered:?}");
+        journal.reset(Height(tip + 2)).unwrap();
+        journal.purge().unwrap();
+        for height in 1..=3 {
+            assert!(journal.check(&sign(SignKind::Prevote, height, 9, 1)).is_err());
+        }
+        assert!(journal.check(&sign(SignKind::Prevote, 4, 2, 99)).is_err(), "a second vote");
+        assert_eq!(journal.check(&sign(SignKind::Prevote, 4, 9, 1)), Ok(()));
     }
 }
 
 #[test]
-fn both_slots_or_the_header_damaged_means_never() {
+fn a_damaged_header_is_written_again() {
+    let mut image = run().disk.bytes();
+    image[3] ^= 1;
+    let disk = SimulatedDisk::holding(image);
+    for warnings in [1, 0] {
+        let (_, recovered) = open(&disk, 3);
+        assert_eq!((recovered.may_sign_from, recovered.warnings.len()), (Height(4), warnings));
+    }
+}
+
+#[test]
+fn two_of_header_and_slots_damaged_means_never() {
     let whole = run().disk.bytes();
-    for pages in [&[0_usize] as &[_], &[1, 2]] {
+    for pages in [[0, 1], [0, 2], [1, 2]] {
         let mut image = whole.clone();
         for page in pages {
             image[page * 4096 + 3] ^= 1;
