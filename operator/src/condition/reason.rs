@@ -165,6 +165,8 @@ reasons! {
     NothingReported,
     /// Pruned blocks have too few copies, or a node lacks blocks that no validator has.
     HistoryAtRisk,
+    /// A validator does not vote because its signing state is damaged or lost, and the others are no quorum.
+    SigningStateLost,
     /// Transactions lack their data, and no committed erasure covers them.
     UnprovenMarks,
     /// The validators order through different logs.

@@ -85,6 +85,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::VolumeForeignChain,    "the volume belongs to another ledger: delete the claim, or give the ledger another name"),
     (Reason::DiskFull,              "let the volumes grow: set spec.storage.data.size to more"),
     (Reason::HistoryAtRisk,         "bring back the backup or the validators that had the blocks. For an observer that lacks blocks: set spec.observers.restore, then delete its claim and its pod"),
+    (Reason::SigningStateLost,      "start the other validators; if all run, recover the chain: docs/guides/recovery.md#after-the-loss-of-a-quorum"),
     (Reason::UnprovenMarks,         "if a restore has taken back an erasure, erase its transactions again: cairn erase --unproven"),
     (Reason::SeveralLogs,           "all members set spec.order.type to Raft, or all to Direct; each can keep its own TiKV as its store"),
     (Reason::StoreCorrupt,          "a federation of one validator has no peer to fetch blocks from: restore a backup"),

@@ -143,10 +143,8 @@ pub(crate) struct OpenedEpoch {
     pub(crate) me: Peer,
     /// The consensus key on the volume, whether it is the registered one or not.
     pub(crate) consensus_key: PublicKey,
-    /// The highest block that was ever stored here, by the journal.
+    /// The highest block that was ever stored here, by the journal or the store.
     pub(crate) highest_stored_height: Height,
-    /// Whether the store had fewer blocks than that when the epoch was opened.
-    pub(crate) has_lost_blocks: bool,
     /// Why the role is not that of a voter, in one sentence.
     pub(crate) not_voting_because: watch::Sender<Option<String>>,
     pub(crate) mesh: Arc<Mesh>,
@@ -210,7 +208,7 @@ impl EpochOpener {
             Some(signing) => signing,
             None => block_in_place(|| {
                 adopt_spare_key(&config.data, &history, peers.role)?;
-                open_signing(&config.data, &history, peers.role, tip.height, &Findings::ignored())
+                open_signing(&config.data, &history, peers.role, &**store, &Findings::ignored())
             })?,
         };
 
@@ -231,7 +229,6 @@ impl EpochOpener {
             me,
             consensus_key,
             highest_stored_height,
-            has_lost_blocks: highest_stored_height > tip.height,
             not_voting_because: watch::Sender::new(not_voting_because),
             mesh,
             order,

@@ -18,10 +18,11 @@ use cairn_store::{Finding, Findings, Snapshots, StoreError, embedded::Embedded};
 use crate::{
     catching_up::lost_blocks_because,
     config::{Config, OrderKind},
-    epoch::RaftIdentity,
+    epoch::{RaftIdentity, signing::Signing},
     observer::NO_VOTE,
     refill::not_in_backup,
     start::{OpenedNode, founding},
+    status::voting::waits_because,
     store_failure,
 };
 
@@ -177,24 +178,24 @@ fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotS
         let why = lost_blocks_because(height, highest, false);
         return Err(Failure::new(ExitCode::Corrupt, why).into());
     }
-    let has_lost_state = config.retention.is_some() && highest > height;
-    let not_voting_because = match signing.map(|signing| signing.not_voting_because) {
-        None => Some(NO_VOTE.to_owned()),
-        Some(None) if has_lost_state => {
-            let next = highest.next();
-            Some(format!(
-                "it has lost its state, and signs again once the others have decided block {next}"
-            ))
-        }
-        Some(why) => why,
-    };
+    let not_voting_because = not_voting_because(signing, height);
     let unreadable_because = crate::tiered::unreadable_because(config, &*opened.store);
-    let needs_attention = needs_attention(config, &opened, unreadable_because.clone());
+    let mut needs_attention = needs_attention(config, &opened, unreadable_because.clone());
+    needs_attention.extend(not_voting_because.as_deref().and_then(Attention::of_signing_state));
     // Not `ExitCode::Corrupt`, because the data directory is intact, and the backup may only be out of reach.
     let irreparable = store_damage.or(unreadable_because.map(Failure::general));
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because, needs_attention, irreparable })
+}
+
+/// Why the node will not vote after its start. An observer has no `signing`.
+fn not_voting_because(signing: Option<Signing>, tip: Height) -> Option<String> {
+    let Some(mut signing) = signing else { return Some(NO_VOTE.to_owned()) };
+    let signs_from = signing.role.signer_mut().map(|signer| signer.signs_from);
+    let awaited = signs_from.filter(|height| *height > tip.next());
+    let waits = awaited.map(|height| waits_because(height, signing.highest_stored_height));
+    signing.not_voting_because.or(waits)
 }
 
 /// Reads and repairs the store. Returns the damage that nothing replaces, but with which the validator starts.

@@ -209,7 +209,9 @@ impl ChainRecovery {
             round: promised.round(),
             lock: promised.lock,
             precommitted,
-            can_sign: epoch.signs_from.is_some_and(|from| from <= needed),
+            // A journal that is ahead of the store may have votes for the branch that the recovery abandons.
+            can_sign: epoch.signs_from.is_some_and(|from| from <= needed)
+                && epoch.highest_stored_height <= tip.height,
             is_retired: self.query.history().tip().record().is_retired(&epoch.consensus_key),
             lost_blocks: epoch.highest_stored_height > tip.height,
             is_due: self.expected.lock().is_some(),

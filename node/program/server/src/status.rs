@@ -14,7 +14,7 @@ mod reporter;
 mod traffic;
 mod transitions;
 pub(crate) mod volume;
-mod voting;
+pub(crate) mod voting;
 
 use std::sync::Arc;
 
@@ -87,7 +87,6 @@ impl StatusPublisher {
             no_key_because: epoch.not_voting_because.subscribe(),
             unconnected_because: self.unconnected_because.subscribe(),
             highest_stored_height: epoch.highest_stored_height,
-            has_lost_blocks: epoch.has_lost_blocks,
             catching_up: Arc::clone(&node.catching_up),
             catch_up_target: None,
             known_height: KnownHeight::open(&node.config.data),

@@ -21,12 +21,17 @@ pub const UNPROVEN_REMEDY: &str =
 /// The end of `order` in the status, after `; ` and the names of validators that write another log.
 pub const SEVERAL_LOGS: &str = "announced another log in TiKV: give all validators one TiKV and prefix, or the order raft or direct";
 
+/// The beginning of `not_voting_because` while a validator skips a height, because it may lack its own votes of it.
+pub const SKIPS_HEIGHT: &str = "it is not sure what it signed before its signing state was damaged";
+
 /// Why a node needs a person. The most severe cause is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[non_exhaustive]
 pub enum Cause {
     /// Pruned blocks have too few copies, or the node lacks blocks that no validator has.
     HistoryAtRisk,
+    /// The validator does not vote because its signing state is damaged or lost, and the others are no quorum.
+    SigningStateLost,
     /// The node takes no transactions, because its disk is full.
     DiskFull,
     /// No shares move over a link until the members reopen it.
@@ -45,6 +50,7 @@ impl Cause {
     /// All causes, the most severe first.
     pub const ALL: &[Self] = &[
         Self::HistoryAtRisk,
+        Self::SigningStateLost,
         Self::DiskFull,
         Self::LinkFrozen,
         Self::SinkStopped,
@@ -57,6 +63,7 @@ impl Cause {
     pub fn name(self) -> &'static str {
         match self {
             Self::HistoryAtRisk => "HistoryAtRisk",
+            Self::SigningStateLost => "SigningStateLost",
             Self::DiskFull => "DiskFull",
             Self::LinkFrozen => "LinkFrozen",
             Self::SinkStopped => "SinkStopped",
@@ -70,6 +77,7 @@ impl Cause {
     pub fn alert(self) -> &'static str {
         match self {
             Self::HistoryAtRisk => "CairnHistoryAtRisk",
+            Self::SigningStateLost => "CairnNoQuorum",
             Self::DiskFull => "CairnDiskAlmostFull",
             Self::LinkFrozen => "CairnLinkFrozen",
             Self::SinkStopped => "CairnSinkStopped",
@@ -109,6 +117,17 @@ impl Attention {
         Self::new(Cause::UnprovenMarks, format!("{state}: {UNPROVEN_REMEDY}"))
     }
 
+    /// The lost signing state of a validator, if that is why it does not vote. It stops the chain unless the others are
+    /// a quorum.
+    #[doc(hidden)]
+    pub fn of_signing_state(not_voting_because: &str) -> Option<Self> {
+        let is_lost =
+            [SKIPS_HEIGHT, "SIGN_STATE_"].iter().any(|cause| not_voting_because.starts_with(cause));
+        let remedy = "if the other validators are no quorum although all run, `cairn federation recover` continues the chain";
+        is_lost
+            .then(|| Self::new(Cause::SigningStateLost, format!("{not_voting_because}; {remedy}")))
+    }
+
     /// Several logs, if this `order` of a status names writers of other logs.
     fn of_order(order: &str) -> Option<Self> {
         let (_, last) = order.rsplit_once("; ")?;
@@ -136,8 +155,17 @@ impl NodeStatus {
     /// What needs a person at this node, the most severe first.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
-        let mut all =
-            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention();
+        let lacking_vote =
+            self.not_voting_because.as_deref().filter(|_| self.ready && !self.quorum);
+        let mut all = Facts {
+            pruning,
+            lacking_vote,
+            reads_only_because,
+            ledger_links,
+            sinks,
+            signer_problem,
+        }
+        .attention();
         let problem = self.erasure.as_ref().and_then(|it| it.problem.as_deref());
         if problem.is_some_and(|it| it.contains(UNPROVEN_REMEDY))
             && Protocol::of(self.protocol.max(1)).proves_all_marks()
@@ -155,8 +183,17 @@ impl Status {
     /// [`Cause::UnprovenMarks`]: `/api/v2/erasures/unproven` lists them.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
-        let mut all =
-            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention();
+        let lacking_vote =
+            self.not_voting_because.as_deref().filter(|_| self.ready && !self.quorum);
+        let mut all = Facts {
+            pruning,
+            lacking_vote,
+            reads_only_because,
+            ledger_links,
+            sinks,
+            signer_problem,
+        }
+        .attention();
         all.extend(Attention::of_order(&self.order));
         all
     }
@@ -165,6 +202,8 @@ impl Status {
 /// The fields that both forms of the status have.
 struct Facts<'a> {
     pruning: &'a Option<PruningStatus>,
+    /// Why a ready node does not vote, while it sees no quorum.
+    lacking_vote: Option<&'a str>,
     reads_only_because: &'a Option<String>,
     ledger_links: &'a [LinkStatus],
     sinks: &'a [SinkStatus],
@@ -186,7 +225,8 @@ impl Facts<'_> {
         let signer =
             self.signer_problem.iter().map(|why| Attention::new(Cause::SignerFailing, why));
         let disk = is_full.then(Attention::disk_full);
-        history.chain(disk).chain(links).chain(stopped).chain(signer).collect()
+        let signing = self.lacking_vote.and_then(Attention::of_signing_state);
+        history.chain(signing).chain(disk).chain(links).chain(stopped).chain(signer).collect()
     }
 }
 
@@ -226,6 +266,8 @@ mod tests {
         let problem = Some(format!("no committed erasure covers 2: {UNPROVEN_REMEDY}"));
         status.erasure = Some(ErasureProgress { problem, ..ErasureProgress::default() });
         status.order = format!("tikv writes; bob, carol {SEVERAL_LOGS}");
+        status.not_voting_because = Some(format!("{SKIPS_HEIGHT}, and signs again from height 9"));
+        status.ready = true;
         status.protocol = 3;
         assert!(!status.needs_attention().contains(&Attention::unproven_marks()));
         status.protocol = 4;

@@ -15,7 +15,7 @@ use cairn_ledger::{
     federation::Federation,
     ids::{Height, PublicKey},
 };
-use cairn_store::Findings;
+use cairn_store::{Findings, Store};
 
 use crate::{LOG_TARGET, Problem, config::Config, failures::journal_failure};
 
@@ -24,7 +24,7 @@ pub(crate) struct Signing {
     pub(crate) role: Role<Signer>,
     /// The public half of the consensus key on the volume, whether it signs or not.
     pub(crate) consensus_key: PublicKey,
-    /// The highest block that was ever stored here, as far as the journal knows.
+    /// The highest block that was ever stored here, as far as the journal or the store knows.
     pub(crate) highest_stored_height: Height,
     /// Why it does not sign, in one sentence.
     pub(crate) not_voting_because: Option<String>,
@@ -119,6 +119,18 @@ pub(crate) fn check_not_misplaced(config: &Config) -> Result<(), Failure> {
 /// Opens the consensus key and its signing state. If one of them is lost, the validator never signs with
 /// that key again, and follows the chain. `role` is the one that the federation gives to this member.
 pub(crate) fn open_signing(
+    data: &Path,
+    history: &History,
+    role: Role,
+    store: &dyn Store,
+    findings: &Findings<Problem>,
+) -> Result<Signing, Failure> {
+    let mut signing = open_key_and_journal(data, history, role, store.tip().height, findings)?;
+    signing.highest_stored_height = signing.highest_stored_height.max(store.last_written());
+    Ok(signing)
+}
+
+fn open_key_and_journal(
     data: &Path,
     history: &History,
     role: Role,

@@ -124,7 +124,7 @@ impl OpenedNode {
         }
         adopt_spare_key(&config.data, &self.history, self.role)?;
         set_aside_replaced_key(&config.data, self.history.tip().record(), findings)?;
-        let signing = open_signing(&config.data, &self.history, self.role, tip, findings)?;
+        let signing = open_signing(&config.data, &self.history, self.role, &*self.store, findings)?;
         match signing.role {
             Role::Voter(..) if self.has_peers && signing.highest_stored_height > tip => {
                 // Ignore errors: its journal keeps it from answering.

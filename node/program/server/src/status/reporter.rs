@@ -90,7 +90,6 @@ pub(super) struct StatusReporter {
     pub(super) unconnected_because: watch::Receiver<Option<&'static str>>,
     /// The highest block that was ever stored here.
     pub(super) highest_stored_height: Height,
-    pub(super) has_lost_blocks: bool,
     pub(super) catching_up: Arc<CatchingUp>,
     /// See [`Heights::target`].
     pub(super) catch_up_target: Option<Height>,
@@ -400,7 +399,7 @@ impl StatusReporter {
         let facts = VotingFacts {
             no_key_because: no_key_because.as_deref(),
             signs_from: chain.signs_from,
-            has_lost_blocks: self.has_lost_blocks,
+            highest_stored: self.highest_stored_height,
             has_promised: self.recovery.promised() == Some(chain.tip.height.next()),
             behind,
             is_log_behind: self.log_behind.is_some_and(|Onset { since, height }| {

@@ -1,6 +1,7 @@
 //! Whether this validator votes, and if not, why: it may have no right to sign, or sign nothing while
 //! others decide. Pure.
 
+use cairn_api_types::attention::SKIPS_HEIGHT;
 use cairn_ledger::ids::Height;
 
 /// A validator that is further behind its peers only fetches blocks, and votes on none.
@@ -13,8 +14,8 @@ pub(super) struct VotingFacts<'s> {
     pub(super) no_key_because: Option<&'s str>,
     /// The first height at which it may sign, if it has to wait for that.
     pub(super) signs_from: Option<Height>,
-    /// Whether it began with fewer blocks than it had stored before.
-    pub(super) has_lost_blocks: bool,
+    /// The highest block that it had stored when the epoch began, even if that is lost.
+    pub(super) highest_stored: Height,
     /// Whether it has approved a recovery of the next block.
     pub(super) has_promised: bool,
     /// The number of blocks by which its peers are ahead.
@@ -37,12 +38,7 @@ impl VotingFacts<'_> {
                     .to_owned(),
             )
         } else if let Some(height) = self.signs_from {
-            let cause = if self.has_lost_blocks {
-                "it has voted on blocks that its store then lost"
-            } else {
-                "it is not sure what it signed before its signing state was damaged"
-            };
-            Some(format!("{cause}, and signs again from height {height}"))
+            Some(waits_because(height, self.highest_stored))
         } else if self.behind > BLOCKS_BEHIND_MAX {
             Some("it is far behind its peers, and votes once it has caught up".to_owned())
         } else if self.is_log_behind {
@@ -58,6 +54,18 @@ impl VotingFacts<'_> {
     }
 }
 
+/// Why a validator signs nothing before a later height than the next one.
+pub(crate) fn waits_because(signs_from: Height, highest_stored: Height) -> String {
+    if signs_from <= highest_stored.next() {
+        let last = Height(signs_from.0 - 1);
+        format!(
+            "it has voted on blocks that its store then lost, and signs again once it has block {last}"
+        )
+    } else {
+        format!("{SKIPS_HEIGHT}, and signs again from height {signs_from}")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -67,7 +75,7 @@ mod tests {
         let well = VotingFacts {
             no_key_because: None,
             signs_from: None,
-            has_lost_blocks: false,
+            highest_stored: Height(5),
             has_promised: false,
             behind: 0,
             is_log_behind: false,
@@ -78,6 +86,7 @@ mod tests {
             (well,                                                          "",                "it votes"),
             (VotingFacts { no_key_because: Some("no key"), behind: 900, ..well }, "no key",    "for good: said first"),
             (VotingFacts { signs_from: Some(Height(7)), ..well },           "from height 7",   "it may have signed before"),
+            (VotingFacts { signs_from: Some(Height(6)), ..well },           "has block 5",     "its store went back"),
             (VotingFacts { has_promised: true, ..well },                    "a recovery",      "it has promised not to vote"),
             (VotingFacts { behind: 100, ..well },                           "",                "it is a moment late"),
             (VotingFacts { behind: 101, is_log_behind: true, ..well },      "caught up",       "it was away"),
