@@ -14,6 +14,7 @@
 //! | `remedies` | takes the steps that nodes name, until all are well |
 //! | `probes`, `promises` | the checks during a fault, and at the end |
 //! | `story`, `pairs` | what has happened, for the report of a failure; which features and faults have met |
+//! | `damage` | damage to blocks, journals and sectors at several validators at once |
 //! | `derived_files` | damage to each kind of derived file, without a plan |
 //! | `bugs` | the planted bugs that it must find |
 //!
@@ -31,6 +32,7 @@ use parking_lot::Mutex;
 
 mod bugs;
 mod clients;
+mod damage;
 mod derived_files;
 mod faults;
 mod ledger;

@@ -27,6 +27,8 @@ pub(crate) struct Node {
     port: u16,
     pub(crate) mesh_port: u16,
     pub(crate) is_observer: bool,
+    /// Whether its index is flushed every few blocks, from the next start on. Otherwise a crash loses all of it.
+    pub(crate) has_small_index: bool,
     child: Option<Child>,
 }
 
@@ -46,6 +48,7 @@ impl Node {
             port,
             mesh_port: port + 3,
             is_observer,
+            has_small_index: true,
             child: None,
         }
     }
@@ -136,7 +139,7 @@ impl Node {
             let mut command = cairn(&self.name);
             command.args(["node", "--config", "cairn.toml"]).current_dir(&self.directory);
             command
-                .env(cairn_store::SMALL_INDEX, "1")
+                .envs(self.has_small_index.then_some((cairn_store::SMALL_INDEX, "1")))
                 .envs(bug.map(|bug| (planted::VARIABLE, bug.name())));
             self.child =
                 Some(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());

@@ -62,12 +62,7 @@ pub(crate) struct World {
 }
 
 pub(crate) fn run(seed: u64) {
-    // A failure on any thread ends the seed.
-    panic::set_hook(Box::new(move |failure| {
-        tell(format!("FAILED: {}", failure.payload_as_str().unwrap_or_default()));
-        keep_logs(seed);
-        process::exit(1);
-    }));
+    report_failures(seed.to_string());
     let mut random = Random::new(seed);
     let mut plan = Plan::draw(&mut random);
     let only = env::var(ONLY_THREAT).ok().map(|name| threat_named(&name));
@@ -88,9 +83,18 @@ pub(crate) fn run(seed: u64) {
     tell(format!("all promises hold at block {}", world.north.status().block));
 }
 
+/// Lets a failure on any thread end the run. Its logs are kept under this name.
+pub(crate) fn report_failures(name: String) {
+    panic::set_hook(Box::new(move |failure| {
+        tell(format!("FAILED: {}", failure.payload_as_str().unwrap_or_default()));
+        keep_logs(&name);
+        process::exit(1);
+    }));
+}
+
 /// Copies the logs out of the simulation, and prints their last warnings.
-fn keep_logs(seed: u64) {
-    let kept = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("nodes/{seed}"));
+fn keep_logs(run: &str) {
+    let kept = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("nodes/{run}"));
     let _ = fs::remove_dir_all(&kept);
     fs::create_dir_all(&kept).unwrap();
     for log in files_below(&env::temp_dir()).iter().filter(|it| it.ends_with("node.log")) {
