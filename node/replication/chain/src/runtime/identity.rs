@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use bytes::Bytes;
 use cairn_consensus::ValidatorIndex;
 use cairn_ledger::{planted, validator_set::ValidatorSet};
-use cairn_mesh::{AskError, Channel, Mesh};
+use cairn_mesh::{AskError, Channel, Mesh, Peer};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::time::sleep;
 
@@ -41,13 +41,8 @@ pub(super) async fn ask_peers(
                 continue;
             }
             being_asked.insert(peer);
-            // Unlike the request for the quorum's height, this one does not use `ask_voter`. So the answer of a process
-            // whose consensus key was replaced counts with the power of its validator, although that process may lack
-            // signatures that its replacement has seen.
             answers.push(async move {
-                let request = Request::OwnSignature.encode();
-                let answer = mesh.ask(peer, Channel::Blocks, request, ANSWER_WITHIN).await;
-                let shown = shown_signature(answer);
+                let shown = shown_signature(ask_peer(mesh, peer).await);
                 if shown.is_none() {
                     sleep(RETRY_AFTER).await;
                 }
@@ -66,6 +61,16 @@ pub(super) async fn ask_peers(
         }
     }
     inbox.send(Event::SignaturesChecked(check.into_signatures()));
+}
+
+/// A process whose consensus key was replaced is not asked, because it lacks the signatures that its replacement has
+/// seen. It casts no vote either, so a chain that can decide does not need its answer.
+async fn ask_peer(mesh: &Mesh, peer: Peer) -> Result<Bytes, AskError> {
+    let request = Request::OwnSignature.encode();
+    if planted!(ReplacedProcessAnswers) {
+        return mesh.ask(peer, Channel::Blocks, request, ANSWER_WITHIN).await;
+    }
+    mesh.ask_voter(peer, Channel::Blocks, request, ANSWER_WITHIN).await
 }
 
 /// The signature that a peer shows, which is empty if it shows none. `None` if the peer must be asked again, and so
@@ -113,9 +118,97 @@ async fn await_no_duplicate(mesh: &Mesh, set: &ValidatorSet) {
 
 #[cfg(test)]
 mod tests {
-    use cairn_mesh::Decline;
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+    use cairn_ledger::signature::SigningKey;
+    use cairn_mesh::{ConsensusKeys, Contact, Decline, MeshConfig, Service};
+    use cairn_store::testing::{Federation, key};
+    use tokio::net::TcpListener;
 
     use super::*;
+
+    /// A peer that declines some requests, and then shows no signature.
+    struct Answers {
+        declined_first: usize,
+        requests: AtomicUsize,
+    }
+
+    #[async_trait::async_trait]
+    impl Service for Answers {
+        fn notify(&self, _from: Peer, _message: Bytes) {}
+
+        async fn answer(&self, _from: Peer, _request: Bytes) -> Result<Bytes, Decline> {
+            if self.requests.fetch_add(1, Relaxed) < self.declined_first {
+                return Err(Decline::new("too many requests at once; ask again later"));
+            }
+            Ok(Bytes::new())
+        }
+    }
+
+    /// Starts a mesh for each validator. That of `replaced` proves another consensus key than the registered one.
+    async fn connect(
+        federation: &Federation,
+        replaced: Peer,
+        services: &[Arc<Answers>],
+    ) -> Vec<Arc<Mesh>> {
+        let validators = federation.genesis.validators();
+        let mut listeners = Vec::new();
+        let mut peers = Vec::new();
+        for validator in validators {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            peers.push(Contact::new(validator.clone(), listener.local_addr().unwrap().to_string()));
+            listeners.push(listener);
+        }
+        let mut meshes = Vec::new();
+        for (me, listener) in (0..).zip(listeners) {
+            let at = usize::from(me);
+            let mesh = Mesh::new(MeshConfig {
+                chain: federation.genesis.chain(),
+                peers: peers.clone(),
+                me,
+                is_guest: false,
+                has_fixed_indexes: true,
+                excludes_released: false,
+                member_key: federation.member(u8::try_from(me).unwrap()),
+                incarnation: 1,
+            });
+            let own = if me == replaced { &key(99) } else { &federation.keys[at] };
+            let own = SigningKey::from_seed(own.seed());
+            let registered = validators.iter().map(|validator| validator.consensus_key).collect();
+            mesh.set_consensus_keys(ConsensusKeys { own, registered });
+            mesh.serve(Channel::Blocks, services[at].clone());
+            mesh.start(listener);
+            meshes.push(mesh);
+        }
+        while meshes[0].connected().len() < validators.len() - 1 {
+            sleep(RETRY_AFTER).await;
+        }
+        meshes
+    }
+
+    /// Validator 0 needs two answers. Validator 1 is a replaced process, and validator 3 answers late.
+    #[tokio::test]
+    async fn the_answer_of_a_replaced_process_completes_no_check() {
+        let federation = Federation::new(4);
+        let services = [0, 0, 0, 10]
+            .map(|declined_first| Arc::new(Answers { declined_first, requests: 0.into() }));
+        let meshes = connect(&federation, 1, &services).await;
+        let set = Arc::clone(federation.genesis.set());
+        let me = ValidatorIndex::from_peer(&set, 0).unwrap();
+        let (inbox, _deliveries) = Inbox::new();
+        ask_peers(Arc::clone(&meshes[0]), set, me, inbox).await;
+        let late = &services[3];
+        assert!(late.requests.load(Relaxed) > late.declined_first, "only one voter has answered");
+    }
+
+    #[test]
+    #[should_panic(expected = "only one voter has answered")]
+    fn the_planted_trust_in_a_replaced_process_is_found() {
+        planted::with_bug(
+            planted::Bug::ReplacedProcessAnswers,
+            the_answer_of_a_replaced_process_completes_no_check,
+        );
+    }
 
     #[test]
     fn only_a_peer_that_does_not_know_the_request_answers_by_declining() {
