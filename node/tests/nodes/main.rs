@@ -15,6 +15,7 @@
 //! | `probes`, `promises` | the checks during a fault, and at the end |
 //! | `story`, `pairs` | what has happened, for the report of a failure; which features and faults have met |
 //! | `derived_files` | damage to each kind of derived file, without a plan |
+//! | `old_copies` | older copies of volumes beside a later backup, without a plan |
 //! | `bugs` | the planted bugs that it must find |
 //!
 //! `docs/internals/testing.md` says how to run it.
@@ -35,6 +36,7 @@ mod derived_files;
 mod faults;
 mod ledger;
 mod node;
+mod old_copies;
 mod pairs;
 mod plan;
 mod probes;

@@ -7,9 +7,9 @@ use cairn_simulator::run_in_simulator;
 
 use super::{
     commands::Shell,
-    federation::{Federation, Node, until},
+    federation::{Federation, Node, copy_directory, until},
     observers::{admit, set_up},
-    old_machines::{all_vote, empty},
+    old_machines::{all_vote, empty, says},
     pruning::{restart_pruning, run},
 };
 
@@ -78,6 +78,55 @@ fn a_lone_validator_that_prunes_loses_no_write_with_its_index() {
     fs::remove_dir_all(node.data().join("federation")).unwrap();
     shell.says(&["export", "--config", "validator-0/cairn.toml", "--out", "ledger"]);
     starts_with_all(node, &mut acknowledged);
+}
+
+#[test]
+fn validators_that_are_ready_after_a_recovery_of_lost_blocks_serve() {
+    run_in_simulator!();
+    let mut federation = Federation::found_changing("lost-blocks", 2, 2);
+    federation.start_all();
+    all_vote(&federation.nodes);
+    let kept = federation.nodes[0].commits();
+    federation.agrees_on(&[kept]);
+    let copy_of = |node: &Node| node.data().with_file_name("copy");
+    for node in &mut federation.nodes {
+        assert!(node.stop().success());
+        copy_directory(&node.data(), &copy_of(node));
+    }
+    federation.start_all();
+    all_vote(&federation.nodes);
+    federation.agrees_on(&Vec::from_iter((0..5).map(|_| federation.nodes[0].commits())));
+    // The stores go back, and the journals remember the later blocks.
+    for node in &mut federation.nodes {
+        assert!(node.stop().success());
+        fs::copy(node.data().join("journal"), copy_of(node).join("journal")).unwrap();
+        fs::remove_dir_all(node.data()).unwrap();
+        fs::rename(copy_of(node), node.data()).unwrap();
+    }
+    federation.nodes.iter_mut().for_each(Node::start_and_serve);
+    let answers = |node: &Node| {
+        let ready = node.asks(node.admin, "/readyz").unwrap().0;
+        [ready, node.asks(node.api, &format!("/api/v2/assets/{kept}")).unwrap().0]
+    };
+    for node in &federation.nodes {
+        says(node, "not_ready_because", "that it had once");
+        assert_eq!(answers(node), [503; 2]);
+        until("it is connected", || node.status()?["peers"].get(0).map(drop));
+    }
+
+    let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+    let admin = format!("--admin 127.0.0.1:{}", federation.nodes[0].admin);
+    run(&shell, &format!("federation recover --discard-undecided {admin}"));
+    for Node { name, .. } in &federation.nodes {
+        let sign = "federation recover sign recovery.json --discard-undecided";
+        run(&shell, &format!("{sign} --key {name}/member.key"));
+    }
+    run(&shell, &format!("federation recover apply recovery.json {admin}"));
+    all_vote(&federation.nodes);
+    for node in &federation.nodes {
+        assert_eq!(answers(node), [200; 2], "a ready validator serves");
+        node.commits();
+    }
 }
 
 #[test]

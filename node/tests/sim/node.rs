@@ -371,6 +371,7 @@ impl Node {
             } else {
                 Duration::ZERO
             },
+            is_key_withheld: false,
             executor,
             clock: clock.clone(),
             metrics: Arc::clone(&METRICS),

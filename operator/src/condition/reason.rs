@@ -163,6 +163,8 @@ reasons! {
     SignerFailing,
     /// No node reports that it needs a person.
     NothingReported,
+    /// A validator signs nothing, because its backup has decided blocks that it cannot take.
+    BackupConflict,
     /// Pruned blocks have too few copies, or a node lacks blocks that no validator has.
     HistoryAtRisk,
     /// Transactions lack their data, and no committed erasure covers them.

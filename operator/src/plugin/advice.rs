@@ -84,6 +84,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::VolumeTerminating,     "the volume is deleted when its pod stops: the message says how to keep it"),
     (Reason::VolumeForeignChain,    "the volume belongs to another ledger: delete the claim, or give the ledger another name"),
     (Reason::DiskFull,              "let the volumes grow: set spec.storage.data.size to more"),
+    (Reason::BackupConflict,        "delete no volume and no backup; the message and the runbook CairnValidatorNotVoting have the steps"),
     (Reason::HistoryAtRisk,         "bring back the backup or the validators that had the blocks. For an observer that lacks blocks: set spec.observers.restore, then delete its claim and its pod"),
     (Reason::UnprovenMarks,         "if a restore has taken back an erasure, erase its transactions again: cairn erase --unproven"),
     (Reason::SeveralLogs,           "all members set spec.order.type to Raft, or all to Direct; each can keep its own TiKV as its store"),

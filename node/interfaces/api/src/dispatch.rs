@@ -132,11 +132,7 @@ async fn check_and_run_handler(
 
 /// Fails while this node knows that its blocks would give an outdated answer.
 async fn check_ledger_is_current(api: &Api, route: &str) -> Result<(), ApiError> {
-    let height = api.query.height();
-    if height < api.highest_stored_height {
-        return Err(ApiError::rolled_back(height, api.highest_stored_height));
-    }
-    if let Some(reason) = api.quorum_height.lacks_blocks_because() {
+    if let Some(reason) = api.quorum_height.lacks_blocks_because(api.query.height()) {
         return Err(ApiError::NotCurrent(reason));
     }
     // An observer that is behind still serves its feed, whose readers verify the blocks and compare several sources.

@@ -263,13 +263,6 @@ impl ApiError {
         Self::Undecided { id, why }
     }
 
-    /// The failure while the store has fewer blocks than it had before.
-    pub(super) fn rolled_back(tip: Height, highest_stored: Height) -> Self {
-        Self::NotCurrent(format!(
-            "it has {tip} blocks of the {highest_stored} that it had once, and fetches the others"
-        ))
-    }
-
     /// The stable code of API v2.
     pub fn code(&self) -> ErrorCode {
         match self {

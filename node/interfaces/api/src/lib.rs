@@ -167,8 +167,8 @@ pub trait QuorumHeight: std::fmt::Debug + Send + Sync {
     /// if no quorum responds in time.
     async fn highest(&self) -> Option<Height>;
 
-    /// Why a validator that has lost its blocks must not answer yet.
-    fn lacks_blocks_because(&self) -> Option<String> {
+    /// Why a validator whose store ends at `tip` must not answer. It is not ready for the same reason.
+    fn lacks_blocks_because(&self, _tip: Height) -> Option<String> {
         None
     }
 
@@ -197,9 +197,6 @@ pub struct ApiParts {
     pub status: watch::Receiver<NodeStatus>,
     /// Reads the height of a quorum.
     pub quorum_height: Arc<dyn QuorumHeight>,
-    /// The greatest height that was ever stored here. While the store has fewer blocks, reads fail:
-    /// a client must not get an older answer than before.
-    pub highest_stored_height: Height,
     /// The web pages that are served on the API's port.
     pub pages: &'static dyn Pages,
     /// Timeouts, limits and access control.
@@ -222,7 +219,6 @@ pub struct Api {
     accounts: Arc<Accounts>,
     metrics: Arc<Metrics>,
     traces: Arc<Traces>,
-    highest_stored_height: Height,
     pages: &'static dyn Pages,
     admission: Admission,
     quorum_height: Arc<dyn QuorumHeight>,
@@ -265,7 +261,6 @@ impl Api {
             traces,
             status,
             quorum_height,
-            highest_stored_height,
             pages,
             settings,
         } = parts;
@@ -287,7 +282,6 @@ impl Api {
             metrics,
             traces,
             status,
-            highest_stored_height,
             pages,
             settings,
             admission,

@@ -113,7 +113,6 @@ impl World {
             traces,
             status: status_receiver,
             quorum_height: Arc::clone(&others) as Arc<dyn QuorumHeight>,
-            highest_stored_height: Height(0),
             pages,
             settings,
         });

@@ -78,10 +78,10 @@ impl World {
 
     /// Sets how long requests wait for a height.
     fn set_timeout(&mut self, timeout: Duration) {
-        self.reopen(timeout, Height(0));
+        self.reopen(timeout, Arc::clone(&self.others) as _);
     }
 
-    fn reopen(&mut self, timeout: Duration, highest_stored_height: Height) {
+    fn reopen(&mut self, timeout: Duration, quorum_height: Arc<dyn QuorumHeight>) {
         let Api { query, search, mempool, metrics, traces, status, settings, .. } = &*self.api;
         let settings =
             ApiSettings { height_timeout: timeout, input_timeout: timeout, ..settings.clone() };
@@ -93,8 +93,7 @@ impl World {
             metrics: Arc::clone(metrics),
             traces: Arc::clone(traces),
             status: status.clone(),
-            quorum_height: Arc::clone(&self.others) as Arc<dyn QuorumHeight>,
-            highest_stored_height,
+            quorum_height,
             pages: &NoPages,
             settings,
         });
@@ -268,6 +267,21 @@ async fn unknown_inputs_are_not_refused_without_a_quorum() {
     }
 }
 
+/// A validator that has stored this block before.
+#[derive(Debug)]
+struct HadOnce(Height);
+
+#[async_trait::async_trait]
+impl QuorumHeight for HadOnce {
+    async fn highest(&self) -> Option<Height> {
+        Some(self.0)
+    }
+
+    fn lacks_blocks_because(&self, tip: Height) -> Option<String> {
+        (tip < self.0).then(|| "it has lost blocks".to_owned())
+    }
+}
+
 /// A store that was restored from a backup lacks blocks that clients have seen.
 #[tokio::test]
 async fn reads_fail_while_the_store_has_fewer_blocks_than_before() {
@@ -275,7 +289,7 @@ async fn reads_fail_while_the_store_has_fewer_blocks_than_before() {
     let made = asset("made");
     world.commit(&made).await;
     let stands = world.api.query.height();
-    world.reopen(Duration::from_secs(1), stands.next());
+    world.reopen(Duration::from_secs(1), Arc::new(HadOnce(stands.next())));
     let id = made.id;
     let reported = [
         format!("/api/v1/transactions/{id}"),

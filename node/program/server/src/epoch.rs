@@ -62,13 +62,14 @@ pub(crate) use self::{
 use crate::{
     LOG_TARGET,
     addresses::AddressUpdater,
+    backup_check::{BackupCheck, BackupStanding},
     catching_up::CatchingUp,
     certified::Certifier,
     config::Config,
     governance::ConsentSigner,
     recovery::{ChainRecovery, RecoveryEpoch, UnknownPeers, adopt_spare_key},
     start::Tikv,
-    status::StatusPublisher,
+    status::{Serving, StatusPublisher},
     store_failure,
 };
 
@@ -128,6 +129,7 @@ pub(crate) struct EpochOpener {
     mesh: MeshOpener,
     observers: Arc<ObserverPort>,
     status: StatusPublisher,
+    serving: Arc<Serving>,
     join_attempts: Arc<JoinAttempts>,
     /// See [`EpochRuntime::fork`].
     fork: Arc<OnceLock<Failure>>,
@@ -167,11 +169,12 @@ pub(crate) struct EpochRuntime {
 }
 
 impl EpochOpener {
-    /// `listener` is the port of the mesh.
+    /// `listener` is the port of the mesh, and `role` the role in the first epoch.
     pub(crate) fn new(
         node: Arc<Node>,
         listener: TcpListener,
         status: watch::Sender<NodeStatus>,
+        role: Option<Role>,
     ) -> Self {
         let data = node.config.data.clone();
         let member_key = node.member_key.clone();
@@ -181,12 +184,15 @@ impl EpochOpener {
             Arc::new(ChainRecovery::new(data, member_key, query, store, status.subscribe()));
         let key = node.member_key.public();
         let settings = node.config.observer_port.clone();
+        let backup = BackupStanding::at_start(&node.config, role);
+        let serving = Arc::new(Serving::new(Arc::clone(&node.catching_up), backup));
         Self {
             observers: ObserverPort::new(node.ledger(), key, settings, &node.config.peers),
-            quorum_height: Arc::new(CurrentQuorumHeight::new(Arc::clone(&node.catching_up))),
+            quorum_height: Arc::new(CurrentQuorumHeight::new(Arc::clone(&serving))),
             node,
             mesh: MeshOpener::new(listener),
-            status: StatusPublisher::new(status, Arc::clone(&recovery)),
+            status: StatusPublisher::new(status, Arc::clone(&recovery), Arc::clone(&serving)),
+            serving,
             recovery,
             join_attempts: Arc::default(),
             fork: Arc::default(),
@@ -213,6 +219,9 @@ impl EpochOpener {
                 open_signing(&config.data, &history, peers.role, tip.height, &Findings::ignored())
             })?,
         };
+
+        let role = signing.role.without_signer();
+        let backup_check = BackupCheck::begin(node, &history, role, &self.serving.backup).await;
 
         let mesh = self.mesh.open(node, peers, &history);
         set_consensus_keys(&mesh, &config.data, &history.epoch().set)?;
@@ -250,6 +259,8 @@ impl EpochOpener {
 
         let mut tasks = vec![self.status.start_reporter(node, &epoch, &chain)];
         tasks.push(tokio::spawn(addresses.run()).abort_handle());
+        tasks
+            .extend(backup_check.map(|check| check.start(chain.handle(), self.status.subscribe())));
         let wants_snapshot = Arc::default();
         tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
         let mesh = Arc::clone(&epoch.mesh);
@@ -300,6 +311,7 @@ impl EpochOpener {
             evidence: node.config.data.join("evidence.jsonl"),
             sign_consent: Arc::new(move |protocol| Ok(consent_signer.sign(protocol)?)),
             may_fetch,
+            is_key_withheld: *self.serving.backup.borrow() != BackupStanding::Clear,
         };
         let chain = RunningChain::start(parts, role, &tokio::runtime::Handle::current());
         match epoch.role {

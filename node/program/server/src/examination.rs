@@ -9,6 +9,7 @@ use cairn_base::{
     exit::{ExitCode, Failure},
     files::{RESERVE_BYTES, Space},
 };
+use cairn_chain::role::Role;
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
 use cairn_query::Query;
@@ -16,6 +17,7 @@ use cairn_search::{IndexProblem, Search};
 use cairn_store::{Finding, Findings, Snapshots, StoreError, embedded::Embedded};
 
 use crate::{
+    backup_check::{self, BackupStanding},
     catching_up::lost_blocks_because,
     config::{Config, OrderKind},
     epoch::RaftIdentity,
@@ -177,6 +179,10 @@ fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotS
         let why = lost_blocks_because(height, highest, false);
         return Err(Failure::new(ExitCode::Corrupt, why).into());
     }
+    let backup = match signing.as_ref().map(|signing| &signing.role) {
+        Some(Role::Voter(..)) => runtime.block_on(backup_check::examine(config, &opened)),
+        _ => BackupStanding::Clear,
+    };
     let has_lost_state = config.retention.is_some() && highest > height;
     let not_voting_because = match signing.map(|signing| signing.not_voting_because) {
         None => Some(NO_VOTE.to_owned()),
@@ -188,10 +194,14 @@ fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotS
         }
         Some(why) => why,
     };
+    let not_voting_because = backup.reason().or(not_voting_because);
+    let conflict = Attention::of_not_voting(not_voting_because.as_deref());
     let unreadable_because = crate::tiered::unreadable_because(config, &*opened.store);
-    let needs_attention = needs_attention(config, &opened, unreadable_because.clone());
+    let mut needs_attention = Vec::from_iter(conflict.clone());
+    needs_attention.extend(self::needs_attention(config, &opened, unreadable_because.clone()));
+    let conflict = conflict.map(|conflict| Failure::general(conflict.to_string()));
     // Not `ExitCode::Corrupt`, because the data directory is intact, and the backup may only be out of reach.
-    let irreparable = store_damage.or(unreadable_because.map(Failure::general));
+    let irreparable = store_damage.or(conflict).or(unreadable_because.map(Failure::general));
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because, needs_attention, irreparable })

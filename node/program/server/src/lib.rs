@@ -16,6 +16,7 @@
 //! | `pruning` | asks the validators which blocks they keep, and drops old ones |
 //! | `tiered` | lets the API and the services read dropped blocks from the backup |
 //! | `refill` | replaces damaged blocks from the backup |
+//! | `backup_check` | keeps a validator from signing while its backup has blocks that it lacks |
 //! | `status` | reports readiness, quorum, votes and free space |
 //! | `examination` | checks and repairs the files of a stopped validator |
 //! | `tikv_keys` | lists and deletes the keys of a chain in TiKV |
@@ -37,7 +38,7 @@
 //! | `store-change` | copies the blocks into the other store, during a change |
 //! | `links` | reads the notices of new blocks, carries proofs, and votes for links |
 //! | `backup-watch` | watches the backup that pruning relies on |
-//! | `backup-read` | download files of the backup, for reads of dropped blocks and for repairs |
+//! | `backup-read` | download files of the backup, for reads of dropped blocks, for repairs and for comparisons |
 //! | `segment` | allocates the next file of the block log |
 //! | `traces`, `issuer-keys` | send traces; fetch the keys of an OpenID Connect issuer |
 //!
@@ -60,6 +61,7 @@
 //! ends the process with an exit code (`docs/reference/errors.md`) of its own.
 
 mod addresses;
+mod backup_check;
 mod block_tree;
 mod catching_up;
 mod certified;

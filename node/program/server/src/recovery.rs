@@ -19,6 +19,7 @@ mod unknown_peers;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_api::{ApprovalRequest, NodeStatus, Recovery, RecoveryRequest};
+use cairn_api_types::attention::Attention;
 use cairn_chain::{executor::Executor, runtime::ChainHandle};
 use cairn_consensus::ValidatorIndex;
 use cairn_keys::member::{MemberKey, SignerError};
@@ -173,6 +174,11 @@ impl ChainRecovery {
         status.quorum && is_quorum(power, status.voting_power.values().sum())
     }
 
+    /// Whether a recovery would abandon decided blocks in the backup.
+    fn conflicts_with_backup(&self) -> bool {
+        Attention::of_not_voting(self.status.borrow().not_voting_because.as_deref()).is_some()
+    }
+
     fn register(&self, key: &PublicKey) -> Result<Option<Vec<u8>>, SignerError> {
         let federation = self.query.history().tip();
         let height = self.query.height();
@@ -211,7 +217,7 @@ impl ChainRecovery {
             precommitted,
             can_sign: epoch.signs_from.is_some_and(|from| from <= needed),
             is_retired: self.query.history().tip().record().is_retired(&epoch.consensus_key),
-            lost_blocks: epoch.highest_stored_height > tip.height,
+            lost_blocks: epoch.highest_stored_height > tip.height || self.conflicts_with_backup(),
             is_due: self.expected.lock().is_some(),
         })
     }

@@ -1,6 +1,7 @@
 //! The status of a validator, for its ports and its metrics.
 //!
 //! [`reporter`] gathers it while an epoch runs. [`quorum`], [`voting`], [`readiness`] and [`log`] judge the facts.
+//! [`serving`] decides for both the API and the status whether requests are refused.
 //! [`transitions`] logs its changes, and [`metrics`] exports it. [`known_height`] remembers the chain's height
 //! across a restart, [`traffic`] measures the links with [`recent`], and [`volume`] measures the disk.
 
@@ -11,6 +12,7 @@ mod quorum;
 mod readiness;
 mod recent;
 mod reporter;
+mod serving;
 mod traffic;
 mod transitions;
 pub(crate) mod volume;
@@ -25,7 +27,9 @@ use cairn_telemetry::metrics::Metrics;
 use tokio::{sync::watch, task::AbortHandle};
 
 use self::{known_height::KnownHeight, reporter::StatusReporter, traffic::Traffic};
-pub(crate) use self::{metrics::count_damage, quorum::QuorumView, reporter::POLL_INTERVAL};
+pub(crate) use self::{
+    metrics::count_damage, quorum::QuorumView, reporter::POLL_INTERVAL, serving::Serving,
+};
 use crate::{
     epoch::{Node, OpenedEpoch},
     governance::ElectionProblem,
@@ -36,6 +40,7 @@ use crate::{
 pub(crate) struct StatusPublisher {
     sender: Arc<watch::Sender<NodeStatus>>,
     recovery: Arc<ChainRecovery>,
+    serving: Arc<Serving>,
     pub(crate) election_problem: ElectionProblem,
     pub(crate) observers_problem: ElectionProblem,
     /// Why the validator cannot follow the chain through connections.
@@ -43,10 +48,15 @@ pub(crate) struct StatusPublisher {
 }
 
 impl StatusPublisher {
-    pub(crate) fn new(sender: watch::Sender<NodeStatus>, recovery: Arc<ChainRecovery>) -> Self {
+    pub(crate) fn new(
+        sender: watch::Sender<NodeStatus>,
+        recovery: Arc<ChainRecovery>,
+        serving: Arc<Serving>,
+    ) -> Self {
         Self {
             sender: Arc::new(sender),
             recovery,
+            serving,
             election_problem: ElectionProblem::default(),
             observers_problem: ElectionProblem::default(),
             unconnected_because: watch::Sender::new(None),
@@ -70,6 +80,7 @@ impl StatusPublisher {
     ) -> AbortHandle {
         let set = Arc::clone(&epoch.history.epoch().set);
         node.metrics.forget_validators();
+        self.serving.begin_epoch(epoch.highest_stored_height);
         let mut reporter = StatusReporter {
             traffic: Traffic::new(Arc::clone(&set), Arc::clone(&node.metrics)),
             set,
@@ -89,6 +100,7 @@ impl StatusPublisher {
             highest_stored_height: epoch.highest_stored_height,
             has_lost_blocks: epoch.has_lost_blocks,
             catching_up: Arc::clone(&node.catching_up),
+            serving: Arc::clone(&self.serving),
             catch_up_target: None,
             known_height: KnownHeight::open(&node.config.data),
             reports: chain.reports(),

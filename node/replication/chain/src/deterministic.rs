@@ -97,6 +97,8 @@ pub struct ChainStart {
     pub path: PathKind,
     /// How long this validator waits for the log to order a batch. Zero if it has no log.
     pub log_wait: Duration,
+    /// Whether a voter signs nothing before [`Event::ReleaseKey`].
+    pub is_key_withheld: bool,
     /// Executes and stores blocks.
     pub executor: Executor,
     /// Gives the time for every decision of the chain.

@@ -100,6 +100,8 @@ pub struct ChainParts {
     /// snapshot instead of executing them. A dropped sender allows the requests too, because the server drops it when
     /// no snapshot will be taken.
     pub may_fetch: watch::Receiver<bool>,
+    /// Whether a voter signs nothing before [`ChainHandle::release_key`].
+    pub is_key_withheld: bool,
 }
 
 /// Why a chain has ended without an error.
@@ -261,6 +263,7 @@ impl ChainParts {
             tip,
             path: self.path,
             log_wait: if self.order.is_absent() { Duration::ZERO } else { self.log_wait },
+            is_key_withheld: self.is_key_withheld,
             executor: Executor::new(store, self.history.tip()),
             clock: Arc::new(SystemClock::start()),
             metrics: self.metrics.clone(),

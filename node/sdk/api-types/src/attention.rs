@@ -21,10 +21,16 @@ pub const UNPROVEN_REMEDY: &str =
 /// The end of `order` in the status, after `; ` and the names of validators that write another log.
 pub const SEVERAL_LOGS: &str = "announced another log in TiKV: give all validators one TiKV and prefix, or the order raft or direct";
 
+/// The beginning of `not_voting_because` while a validator's backup has decided blocks that the validator cannot take.
+#[doc(hidden)]
+pub const BACKUP_CONFLICT: &str = "its backup has decided blocks that it cannot take";
+
 /// Why a node needs a person. The most severe cause is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[non_exhaustive]
 pub enum Cause {
+    /// The validator signs nothing, because its backup has another branch, or later blocks that it cannot read.
+    BackupConflict,
     /// Pruned blocks have too few copies, or the node lacks blocks that no validator has.
     HistoryAtRisk,
     /// The node takes no transactions, because its disk is full.
@@ -44,6 +50,7 @@ pub enum Cause {
 impl Cause {
     /// All causes, the most severe first.
     pub const ALL: &[Self] = &[
+        Self::BackupConflict,
         Self::HistoryAtRisk,
         Self::DiskFull,
         Self::LinkFrozen,
@@ -56,6 +63,7 @@ impl Cause {
     /// Its name in JSON, which is also the reason of the operator's condition.
     pub fn name(self) -> &'static str {
         match self {
+            Self::BackupConflict => "BackupConflict",
             Self::HistoryAtRisk => "HistoryAtRisk",
             Self::DiskFull => "DiskFull",
             Self::LinkFrozen => "LinkFrozen",
@@ -69,6 +77,7 @@ impl Cause {
     /// The alert that fires when it lasts. The runbook of that name has the steps.
     pub fn alert(self) -> &'static str {
         match self {
+            Self::BackupConflict => "CairnValidatorNotVoting",
             Self::HistoryAtRisk => "CairnHistoryAtRisk",
             Self::DiskFull => "CairnDiskAlmostFull",
             Self::LinkFrozen => "CairnLinkFrozen",
@@ -109,6 +118,13 @@ impl Attention {
         Self::new(Cause::UnprovenMarks, format!("{state}: {UNPROVEN_REMEDY}"))
     }
 
+    /// A conflict with the backup, if that is why a validator does not vote.
+    #[doc(hidden)]
+    pub fn of_not_voting(because: Option<&str>) -> Option<Self> {
+        let why = because.filter(|why| why.starts_with(BACKUP_CONFLICT))?;
+        Some(Self::new(Cause::BackupConflict, why))
+    }
+
     /// Several logs, if this `order` of a status names writers of other logs.
     fn of_order(order: &str) -> Option<Self> {
         let (_, last) = order.rsplit_once("; ")?;
@@ -136,8 +152,10 @@ impl NodeStatus {
     /// What needs a person at this node, the most severe first.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
-        let mut all =
-            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention();
+        let mut all = Vec::from_iter(Attention::of_not_voting(self.not_voting_because.as_deref()));
+        all.extend(
+            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention(),
+        );
         let problem = self.erasure.as_ref().and_then(|it| it.problem.as_deref());
         if problem.is_some_and(|it| it.contains(UNPROVEN_REMEDY))
             && Protocol::of(self.protocol.max(1)).proves_all_marks()
@@ -155,8 +173,10 @@ impl Status {
     /// [`Cause::UnprovenMarks`]: `/api/v2/erasures/unproven` lists them.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
-        let mut all =
-            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention();
+        let mut all = Vec::from_iter(Attention::of_not_voting(self.not_voting_because.as_deref()));
+        all.extend(
+            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention(),
+        );
         all.extend(Attention::of_order(&self.order));
         all
     }
@@ -223,6 +243,7 @@ mod tests {
         let mut status = status(LinkState::Frozen, SinkState::Stopped, DISK_FULL);
         status.pruning.as_mut().unwrap().at_risk_because = Some("the backup is gone".to_owned());
         status.signer_problem = Some("no answer".to_owned());
+        status.not_voting_because = Some(format!("{BACKUP_CONFLICT}: block 7 is damaged"));
         let problem = Some(format!("no committed erasure covers 2: {UNPROVEN_REMEDY}"));
         status.erasure = Some(ErasureProgress { problem, ..ErasureProgress::default() });
         status.order = format!("tikv writes; bob, carol {SEVERAL_LOGS}");

@@ -152,6 +152,11 @@ impl Pruner {
         Some(self.cut_off_because.lock().clone().unwrap_or(progress))
     }
 
+    /// The manifest of the backup, as it was read last. Nothing in it is verified.
+    pub fn backup_manifest(&self) -> Option<Arc<cairn_archive::backup::Manifest>> {
+        self.backup.as_ref()?.manifest()
+    }
+
     /// Why the backup has not given the ids that the node lacks, if its last attempt has failed.
     pub fn ids_failure(&self) -> Option<String> {
         self.ids_failure.lock().clone()

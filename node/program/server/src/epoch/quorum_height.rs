@@ -7,17 +7,17 @@ use cairn_chain::runtime::QuorumHeightReader;
 use cairn_ledger::ids::Height;
 use parking_lot::RwLock;
 
-use crate::catching_up::CatchingUp;
+use crate::status::Serving;
 
 /// Asks the quorum of the current epoch.
 pub(crate) struct CurrentQuorumHeight {
     reader: RwLock<Option<Arc<QuorumHeightReader>>>,
-    catching_up: Arc<CatchingUp>,
+    serving: Arc<Serving>,
 }
 
 impl CurrentQuorumHeight {
-    pub(super) fn new(catching_up: Arc<CatchingUp>) -> Self {
-        Self { reader: RwLock::default(), catching_up }
+    pub(super) fn new(serving: Arc<Serving>) -> Self {
+        Self { reader: RwLock::default(), serving }
     }
 
     pub(super) fn set(&self, reader: QuorumHeightReader) {
@@ -38,7 +38,7 @@ impl api::QuorumHeight for CurrentQuorumHeight {
         reader.highest().await
     }
 
-    fn lacks_blocks_because(&self) -> Option<String> {
-        self.catching_up.pending_because()
+    fn lacks_blocks_because(&self, tip: Height) -> Option<String> {
+        self.serving.refused_because(tip)
     }
 }

@@ -39,7 +39,8 @@ impl Participation {
             return Ok(Self::Observer(RunningObserver::start(node, settings, history, status)));
         }
         let mesh_port = mesh_port.expect("a validator has a mesh port");
-        let opener = Box::new(EpochOpener::new(Arc::clone(node), mesh_port, status));
+        let role = signing.as_ref().map(|signing| signing.role.without_signer());
+        let opener = Box::new(EpochOpener::new(Arc::clone(node), mesh_port, status, role));
         let epoch = opener.begin(history, signing).await?;
         Ok(Self::Validator { opener, epoch: Some(epoch) })
     }

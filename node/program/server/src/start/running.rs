@@ -142,7 +142,6 @@ impl Running {
             traces: Arc::clone(&traces),
             status,
             quorum_height: participation.quorum_height(),
-            highest_stored_height,
             pages: &cairn_explorer::Explorer,
             settings: api_settings(config, http.access),
         });

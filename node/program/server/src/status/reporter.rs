@@ -28,6 +28,7 @@ use super::{
     log,
     quorum::{self, QuorumView},
     readiness::{PEERS_WITHIN, StartFacts},
+    serving::Serving,
     traffic::Traffic,
     transitions::TransitionLog,
     voting::VotingFacts,
@@ -92,6 +93,7 @@ pub(super) struct StatusReporter {
     pub(super) highest_stored_height: Height,
     pub(super) has_lost_blocks: bool,
     pub(super) catching_up: Arc<CatchingUp>,
+    pub(super) serving: Arc<Serving>,
     /// See [`Heights::target`].
     pub(super) catch_up_target: Option<Height>,
     pub(super) known_height: KnownHeight,
@@ -408,7 +410,10 @@ impl StatusReporter {
             }),
             takes_part: chain.takes_part,
         };
-        chain.not_signing_because.clone().or_else(|| facts.not_voting_because())
+        let withheld_because = self.serving.backup.borrow().reason();
+        withheld_because
+            .or_else(|| chain.not_signing_because.clone())
+            .or_else(|| facts.not_voting_because())
     }
 
     fn update_catching_up(&mut self, chain: &ChainStatus, behind: u64, has_quorum: bool) {
@@ -463,7 +468,8 @@ impl StatusReporter {
             Some("no validator has connected: an election has to propose this one".to_owned())
         } else if self.start_facts(chain).waits_for_peers() {
             Some("no peer has answered yet".to_owned())
-        } else if let Some(why) = self.catching_up.pending_because() {
+        } else if let Some(why) = self.serving.refused_because(chain.tip.height) {
+            // The reasons above are more specific. No case that is ready may come before this one.
             Some(why)
         } else if matches!(self.role, Role::Removed | Role::Guest) {
             None

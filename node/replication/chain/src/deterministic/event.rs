@@ -44,6 +44,11 @@ pub enum Event {
     SignaturesChecked(Vec<OwnSignature>),
     /// Peers report another process of this validator. Contains the reason why this process must not sign.
     Duplicate(String),
+    /// A certificate from outside the mesh proves that this height is decided. A validator whose tip is lower stops
+    /// signing, and none begins to sign before [`Event::ReleaseKey`].
+    WithholdKey(Height),
+    /// The key may sign again, from the first height that it has not left unfinished.
+    ReleaseKey,
     /// A recovery asks what this validator has precommitted, or asks it to stop voting.
     Abstention(AbstentionRequest),
     /// Transactions were erased, so the chain must remove its copies of them.

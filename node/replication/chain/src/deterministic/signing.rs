@@ -23,6 +23,9 @@ const LOG_TARGET: &str = "cairn_node::chain::shell::signing";
 /// Why a validator that has just started does not sign yet.
 const NOT_CHECKED: &str = "it waits until a quorum of its peers has said what it signed last";
 
+/// Why a validator does not sign while its key is withheld.
+const WITHHELD: &str = "it may lack decided blocks";
+
 /// What is known about other users of this validator's key.
 #[derive(Default)]
 enum Identity {
@@ -53,6 +56,8 @@ pub(super) struct SigningState {
     /// key is made again from this.
     seed: Option<[u8; 32]>,
     identity: Identity,
+    /// While the key is withheld: the highest block that is known to be decided.
+    withheld_for: Option<Height>,
     /// Whether the key had to wait for a height. If so, a message is logged when it signs again.
     has_waited: bool,
     pub(super) journal: Option<Journal>,
@@ -80,7 +85,7 @@ impl SigningState {
         start: &mut ChainStart,
     ) -> (Self, Option<SigningKey>) {
         let Signer { key, signs_from, journal, replay: records } = signer;
-        let ChainStart { set, tip, executor, .. } = start;
+        let ChainStart { set, tip, executor, is_key_withheld, .. } = start;
         let mut replay = Vec::new();
         for record in records {
             match record {
@@ -102,6 +107,7 @@ impl SigningState {
             seed: Some(key.seed()),
             held_key: Some(HeldKey { key, signs_from }),
             identity: if is_alone_a_quorum { Identity::Checked } else { Identity::Unchecked },
+            withheld_for: is_key_withheld.then_some(tip.height),
             has_waited: signs_from > tip.height.next(),
             journal: Some(journal),
             precommits: OwnPrecommits::from_journal(&replay, me),
@@ -135,6 +141,9 @@ impl SigningState {
     pub(super) fn reason_not_to_sign(&self) -> Option<String> {
         match &self.identity {
             Identity::Unchecked if self.seed.is_some() => Some(NOT_CHECKED.to_owned()),
+            Identity::Checked if self.withheld_for.is_some() && !self.is_active => {
+                Some(WITHHELD.to_owned())
+            }
             Identity::Unchecked | Identity::Checked => None,
             Identity::Duplicate(reason) => Some(reason.clone()),
         }
@@ -148,7 +157,7 @@ impl SigningState {
 
     /// Takes the held key, if it may sign at the height `next`.
     fn take_key_if_due(&mut self, next: Height) -> Option<SigningKey> {
-        if !matches!(self.identity, Identity::Checked) {
+        if !matches!(self.identity, Identity::Checked) || self.withheld_for.is_some() {
             return None;
         }
         let held = self.held_key.take_if(|held| held.signs_from <= next)?;
@@ -211,6 +220,12 @@ impl<H: Host> Chain<H> {
         self.update_signer_unless_committing();
     }
 
+    /// Withholds the key because a height is decided, or releases it.
+    pub(super) fn set_withheld(&mut self, decided: Option<Height>) {
+        self.signing.withheld_for = decided;
+        self.update_signer_unless_committing();
+    }
+
     /// Signs nothing more at the height after the tip. The key may sign again at the height after that.
     pub(super) fn skip_next_height(&mut self, tip: Tip) {
         let mut signs_from = tip.height.next().next();
@@ -231,8 +246,12 @@ impl<H: Host> Chain<H> {
     }
 
     /// Replaces the machine by one that signs, if the held key may sign at the height after `tip`. Replaces a signing
-    /// machine by one without the key, if another process runs as this validator.
+    /// machine by one without the key, if another process runs as this validator, or the key is withheld.
     pub(super) fn update_signer(&mut self, tip: Tip) {
+        if self.signing.is_active && self.signing.withheld_for > Some(tip.height) {
+            // The next machine would not know this one's lock, so the height is skipped. It is decided anyway.
+            return self.skip_next_height(tip);
+        }
         let key = self.signing.take_key_if_due(tip.height.next());
         let must_stop_signing = self.signing.is_active && self.signing.has_duplicate();
         if key.is_some() || must_stop_signing {

@@ -96,6 +96,8 @@ impl<H: Host> Chain<H> {
             Event::Blocks { from, height, blocks } => self.handle_blocks(from, height, blocks)?,
             Event::SignaturesChecked(seen) => self.handle_seen_signatures(seen)?,
             Event::Duplicate(reason) => self.handle_duplicate(reason),
+            Event::WithholdKey(decided) => self.set_withheld(Some(decided)),
+            Event::ReleaseKey => self.set_withheld(None),
             Event::Abstention(request) => self.handle_abstention(request)?,
             Event::Purge(request) => self.handle_purge(&request)?,
             Event::LogEntries(entries) => self.handle_log_entries(entries)?,

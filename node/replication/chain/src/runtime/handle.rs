@@ -38,6 +38,17 @@ impl ChainHandle {
         self.inbox.send(Event::Blocks { from: self.me, height, blocks: vec![block] });
     }
 
+    /// Stops the signing until [`Self::release_key`], because the height `decided` is decided. It has no effect on a
+    /// chain that signs and has reached that height.
+    pub fn withhold_key(&self, decided: Height) {
+        self.inbox.send(Event::WithholdKey(decided));
+    }
+
+    /// Lets the chain sign again. It never returns to a height at which it has stopped signing.
+    pub fn release_key(&self) {
+        self.inbox.send(Event::ReleaseKey);
+    }
+
     /// The blocks that this validator has precommitted at the height in progress.
     ///
     /// # Errors
