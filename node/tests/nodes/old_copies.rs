@@ -1,6 +1,11 @@
 //! Puts older copies of data directories back at validators whose backup has later blocks, and expects no fork.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    io::Read,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use cairn_client::{
     TransactionId,
@@ -9,6 +14,10 @@ use cairn_client::{
 };
 use cairn_simulator::run_in_simulator;
 use cairn_testing::files_below;
+use flate2::{
+    Compression,
+    read::{GzDecoder, GzEncoder},
+};
 
 use crate::{
     clients::{create_for, key},
@@ -96,10 +105,7 @@ fn a_validator_that_has_forked_signs_nothing_until_it_gets_another_backup() {
 fn a_validator_waits_for_a_block_that_is_damaged_in_the_backup() {
     run_in_simulator!();
     let (mut ledger, later) = behind_the_backup(&["alice"]);
-    let first_file =
-        files_below(&ledger.directory.join("backup/blocks")).into_iter().min().unwrap();
-    let intact = fs::read(&first_file).unwrap();
-    fs::write(&first_file, vec![0; intact.len()]).unwrap();
+    let (first_file, intact) = damage_first_file(&ledger);
     ledger.nodes[0].start();
     stays_in_conflict(&mut ledger, "is damaged or out of reach");
 
@@ -108,12 +114,29 @@ fn a_validator_waits_for_a_block_that_is_damaged_in_the_backup() {
 }
 
 #[test]
-fn a_manifest_without_certificates_only_delays_a_start() {
+fn a_recovery_gives_up_the_blocks_of_a_damaged_backup_only_on_request() {
     run_in_simulator!();
     let (mut ledger, _) = behind_the_backup(&["alice"]);
-    fs::remove_dir_all(ledger.directory.join("backup/blocks")).unwrap();
+    damage_first_file(&ledger);
+    ledger.nodes[0].start();
+    reports(&ledger.nodes[0], "it needs a person", |status| !status.needs_attention().is_empty());
+    let line = format!("federation recover --admin {}", ledger.nodes[0].admin());
+    let refused = ledger.try_run(&line).unwrap_err();
+    assert!(refused.contains("--discard-undecided"), "{refused}");
+    recover(&ledger, " --discard-undecided");
+    write(&ledger, "after the recovery");
+}
+
+#[test]
+fn a_backup_without_valid_certificates_only_delays_a_start() {
+    run_in_simulator!();
+    let (mut ledger, later) = behind_the_backup(&["alice"]);
+    for file in files_below(&ledger.directory.join("backup/blocks")) {
+        forge_last_signature(&file);
+    }
     ledger.nodes[0].start();
     write(&ledger, "beside a backup that proves nothing");
+    assert!(client_of(ledger.urls()).report(&later[0]).unwrap().is_none());
 
     ledger.nodes[0].stop();
     fs::write(ledger.directory.join("backup/manifest.json"), "{").unwrap();
@@ -128,12 +151,7 @@ fn a_restore_to_an_earlier_block_stays_there_and_is_recovered() {
     ledger.restore(0, " --to-height 1");
     ledger.nodes[0].start();
     wait_ms(LONG_WAIT_MS);
-    ledger.run(&format!("federation recover --admin {}", ledger.nodes[0].admin()));
-    ledger.run("federation recover sign recovery.json --key alice/member.key");
-    ledger.run(&format!(
-        "federation recover apply recovery.json --admin {}",
-        ledger.nodes[0].admin()
-    ));
+    recover(&ledger, "");
     for name in ["after the recovery", "after a restart", "beyond the backup's end"] {
         write(&ledger, name);
         wait_ms(5000);
@@ -207,6 +225,30 @@ fn put_copies_back(ledger: &mut Ledger) {
         fs::remove_dir_all(node.data()).unwrap();
         fs::rename(node.directory.join("copy"), node.data()).unwrap();
     }
+}
+
+/// Returns the file and its former content.
+fn damage_first_file(ledger: &Ledger) -> (PathBuf, Vec<u8>) {
+    let file = files_below(&ledger.directory.join("backup/blocks")).into_iter().min().unwrap();
+    let intact = fs::read(&file).unwrap();
+    fs::write(&file, vec![0; intact.len()]).unwrap();
+    (file, intact)
+}
+
+/// A file of a backup ends with a certificate, which the manifest's hash does not cover.
+fn forge_last_signature(file: &Path) {
+    let mut records = Vec::new();
+    GzDecoder::new(fs::File::open(file).unwrap()).read_to_end(&mut records).unwrap();
+    *records.iter_mut().nth_back(20).unwrap() ^= 1;
+    let mut packed = GzEncoder::new(&*records, Compression::fast());
+    std::io::copy(&mut packed, &mut fs::File::create(file).unwrap()).unwrap();
+}
+
+fn recover(ledger: &Ledger, flags: &str) {
+    let admin = ledger.nodes[0].admin();
+    ledger.run(&format!("federation recover --admin {admin}{flags}"));
+    ledger.run(&format!("federation recover sign recovery.json --key alice/member.key{flags}"));
+    ledger.run(&format!("federation recover apply recovery.json --admin {admin}"));
 }
 
 fn copy(from: &Path, to: &Path) {
