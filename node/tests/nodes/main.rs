@@ -16,6 +16,7 @@
 //! | `story`, `pairs` | what has happened, for the report of a failure; which features and faults have met |
 //! | `damage` | damage to blocks, journals and sectors at several validators at once |
 //! | `derived_files` | damage to each kind of derived file, without a plan |
+//! | `old_copies` | older copies of volumes beside a later backup, without a plan |
 //! | `bugs` | the planted bugs that it must find |
 //!
 //! `docs/internals/testing.md` says how to run it.
@@ -37,6 +38,7 @@ mod derived_files;
 mod faults;
 mod ledger;
 mod node;
+mod old_copies;
 mod pairs;
 mod plan;
 mod probes;

@@ -21,17 +21,24 @@ pub const UNPROVEN_REMEDY: &str =
 /// The end of `order` in the status, after `; ` and the names of validators that write another log.
 pub const SEVERAL_LOGS: &str = "announced another log in TiKV: give all validators one TiKV and prefix, or the order raft or direct";
 
+/// The beginning of `not_voting_because` while a validator's backup has decided blocks that the validator cannot take.
+#[doc(hidden)]
+pub const BACKUP_CONFLICT: &str = "its backup has decided blocks that it cannot take";
+
 /// The beginning of `not_voting_because` while a validator skips a height, because it may lack its own votes of it.
+#[doc(hidden)]
 pub const SKIPS_HEIGHT: &str = "it is not sure what it signed before its signing state was damaged";
 
 /// Why a node needs a person. The most severe cause is the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[non_exhaustive]
 pub enum Cause {
-    /// Pruned blocks have too few copies, or the node lacks blocks that no validator has.
-    HistoryAtRisk,
+    /// The validator signs nothing, because its backup has another branch, or later blocks that it cannot read.
+    BackupConflict,
     /// The validator does not vote because its signing state is damaged or lost, and the others are no quorum.
     SigningStateLost,
+    /// Pruned blocks have too few copies, or the node lacks blocks that no validator has.
+    HistoryAtRisk,
     /// The node takes no transactions, because its disk is full.
     DiskFull,
     /// No shares move over a link until the members reopen it.
@@ -49,8 +56,9 @@ pub enum Cause {
 impl Cause {
     /// All causes, the most severe first.
     pub const ALL: &[Self] = &[
-        Self::HistoryAtRisk,
+        Self::BackupConflict,
         Self::SigningStateLost,
+        Self::HistoryAtRisk,
         Self::DiskFull,
         Self::LinkFrozen,
         Self::SinkStopped,
@@ -62,8 +70,9 @@ impl Cause {
     /// Its name in JSON, which is also the reason of the operator's condition.
     pub fn name(self) -> &'static str {
         match self {
-            Self::HistoryAtRisk => "HistoryAtRisk",
+            Self::BackupConflict => "BackupConflict",
             Self::SigningStateLost => "SigningStateLost",
+            Self::HistoryAtRisk => "HistoryAtRisk",
             Self::DiskFull => "DiskFull",
             Self::LinkFrozen => "LinkFrozen",
             Self::SinkStopped => "SinkStopped",
@@ -76,8 +85,9 @@ impl Cause {
     /// The alert that fires when it lasts. The runbook of that name has the steps.
     pub fn alert(self) -> &'static str {
         match self {
-            Self::HistoryAtRisk => "CairnHistoryAtRisk",
+            Self::BackupConflict => "CairnValidatorNotVoting",
             Self::SigningStateLost => "CairnNoQuorum",
+            Self::HistoryAtRisk => "CairnHistoryAtRisk",
             Self::DiskFull => "CairnDiskAlmostFull",
             Self::LinkFrozen => "CairnLinkFrozen",
             Self::SinkStopped => "CairnSinkStopped",
@@ -117,15 +127,18 @@ impl Attention {
         Self::new(Cause::UnprovenMarks, format!("{state}: {UNPROVEN_REMEDY}"))
     }
 
-    /// The lost signing state of a validator, if that is why it does not vote. It stops the chain unless the others are
-    /// a quorum.
+    /// The reason for which a validator does not vote, if that needs a person. A lost signing state does only while
+    /// the vote `is_needed` for a quorum.
     #[doc(hidden)]
-    pub fn of_signing_state(not_voting_because: &str) -> Option<Self> {
-        let is_lost =
-            [SKIPS_HEIGHT, "SIGN_STATE_"].iter().any(|cause| not_voting_because.starts_with(cause));
+    pub fn of_not_voting(because: Option<&str>, is_needed: bool) -> Option<Self> {
+        let why = because?;
+        if why.starts_with(BACKUP_CONFLICT) {
+            return Some(Self::new(Cause::BackupConflict, why));
+        }
+        let is_lost = why.starts_with(SKIPS_HEIGHT) || why.starts_with("SIGN_STATE_");
         let remedy = "if the other validators are no quorum although all run, `cairn federation recover` continues the chain";
-        is_lost
-            .then(|| Self::new(Cause::SigningStateLost, format!("{not_voting_because}; {remedy}")))
+        (is_lost && is_needed)
+            .then(|| Self::new(Cause::SigningStateLost, format!("{why}; {remedy}")))
     }
 
     /// Several logs, if this `order` of a status names writers of other logs.
@@ -155,17 +168,12 @@ impl NodeStatus {
     /// What needs a person at this node, the most severe first.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
-        let lacking_vote =
-            self.not_voting_because.as_deref().filter(|_| self.ready && !self.quorum);
-        let mut all = Facts {
-            pruning,
-            lacking_vote,
-            reads_only_because,
-            ledger_links,
-            sinks,
-            signer_problem,
-        }
-        .attention();
+        let is_needed = self.ready && !self.quorum;
+        let mut all =
+            Vec::from_iter(Attention::of_not_voting(self.not_voting_because.as_deref(), is_needed));
+        all.extend(
+            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention(),
+        );
         let problem = self.erasure.as_ref().and_then(|it| it.problem.as_deref());
         if problem.is_some_and(|it| it.contains(UNPROVEN_REMEDY))
             && Protocol::of(self.protocol.max(1)).proves_all_marks()
@@ -183,17 +191,12 @@ impl Status {
     /// [`Cause::UnprovenMarks`]: `/api/v2/erasures/unproven` lists them.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
-        let lacking_vote =
-            self.not_voting_because.as_deref().filter(|_| self.ready && !self.quorum);
-        let mut all = Facts {
-            pruning,
-            lacking_vote,
-            reads_only_because,
-            ledger_links,
-            sinks,
-            signer_problem,
-        }
-        .attention();
+        let is_needed = self.ready && !self.quorum;
+        let mut all =
+            Vec::from_iter(Attention::of_not_voting(self.not_voting_because.as_deref(), is_needed));
+        all.extend(
+            Facts { pruning, reads_only_because, ledger_links, sinks, signer_problem }.attention(),
+        );
         all.extend(Attention::of_order(&self.order));
         all
     }
@@ -202,8 +205,6 @@ impl Status {
 /// The fields that both forms of the status have.
 struct Facts<'a> {
     pruning: &'a Option<PruningStatus>,
-    /// Why a ready node does not vote, while it sees no quorum.
-    lacking_vote: Option<&'a str>,
     reads_only_because: &'a Option<String>,
     ledger_links: &'a [LinkStatus],
     sinks: &'a [SinkStatus],
@@ -225,8 +226,7 @@ impl Facts<'_> {
         let signer =
             self.signer_problem.iter().map(|why| Attention::new(Cause::SignerFailing, why));
         let disk = is_full.then(Attention::disk_full);
-        let signing = self.lacking_vote.and_then(Attention::of_signing_state);
-        history.chain(signing).chain(disk).chain(links).chain(stopped).chain(signer).collect()
+        history.chain(disk).chain(links).chain(stopped).chain(signer).collect()
     }
 }
 
@@ -263,15 +263,20 @@ mod tests {
         let mut status = status(LinkState::Frozen, SinkState::Stopped, DISK_FULL);
         status.pruning.as_mut().unwrap().at_risk_because = Some("the backup is gone".to_owned());
         status.signer_problem = Some("no answer".to_owned());
+        status.not_voting_because = Some(format!("{BACKUP_CONFLICT}: block 7 is damaged"));
         let problem = Some(format!("no committed erasure covers 2: {UNPROVEN_REMEDY}"));
         status.erasure = Some(ErasureProgress { problem, ..ErasureProgress::default() });
         status.order = format!("tikv writes; bob, carol {SEVERAL_LOGS}");
-        status.not_voting_because = Some(format!("{SKIPS_HEIGHT}, and signs again from height 9"));
-        status.ready = true;
         status.protocol = 3;
         assert!(!status.needs_attention().contains(&Attention::unproven_marks()));
         status.protocol = 4;
-        let causes: Vec<_> = status.needs_attention().iter().map(|it| it.cause).collect();
+        let mut causes: Vec<_> = status.needs_attention().iter().map(|it| it.cause).collect();
+        // A validator has only one reason not to vote.
+        status.not_voting_because = Some(format!("{SKIPS_HEIGHT}, and signs again from height 9"));
+        status.ready = true;
+        causes.insert(1, status.needs_attention()[0].cause);
+        status.quorum = true;
+        assert_eq!(status.needs_attention()[0].cause, Cause::HistoryAtRisk);
         assert!(causes == Cause::ALL && causes.is_sorted(), "{causes:?}");
         causes.iter().for_each(|it| assert_eq!(serde_json::json!(it), it.name()));
     }
