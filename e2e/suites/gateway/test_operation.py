@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import os
 import re
 import signal
 import unittest
@@ -156,6 +157,21 @@ class Operation(unittest.TestCase):
         log = replica.log.read_text()
         self.assertRegex(log, 'credential="subject:till".*"gateway/transfer".*"committed"')
         self.assertNotIn(token.rpartition(".")[2], log)
+
+    def test_a_balance_is_answered_while_the_index_of_accounts_is_behind(self) -> None:
+        ledger = Ledger(self.stack, PORT + 40, 1)
+        # The index opens its files for ever, and SIGTERM would wait for that.
+        index = ledger.folder / "validator-0/data/accounts"
+        index.mkdir()
+        os.mkfifo(index / "version")
+        self.stack.callback(ledger.validators[0].stop, signal.SIGKILL)
+        api = Caller(Replica(self.stack, configure(self.stack), PORT + 46, ledger.urls).port)
+        points, miles = api.create("ann", "10"), api.create("ann", "20")
+        api.post("holds", {"asset": points, "from": "ann", "to": "bob", "amount": "3", "until": "2999-01-01T00:00:00Z"})
+        self.assertEqual(api.balances(miles, "ann", "bob"), ["20", "0"])
+        rows = {row["asset_id"]: (row["amount"], row.get("held")) for row in api.get("accounts/ann/balances")["items"]}
+        self.assertEqual(rows, {points: ("7", "3"), miles: ("20", None)})
+        self.assertEqual(request(ledger.ports[0], "GET", f"/api/v2/assets/{points}/supply").problem[1], "INDEX_BEHIND")
 
     def test_a_shard_is_not_served(self) -> None:
         folder, config = scratch(self.stack), configure(self.stack)

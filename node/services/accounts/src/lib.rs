@@ -12,6 +12,7 @@
 //! * `posting`: a transaction's effect on each key. `source` gets it from the store, `writer` turns it into rows, and
 //!   `reader` reads them.
 //! * `cursor`: the thread that opens the table and adds blocks.
+//! * `unindexed`: balances from the store alone, while the index is behind.
 
 use std::{
     path::{Path, PathBuf},
@@ -21,7 +22,7 @@ use std::{
 };
 
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::ids::Height;
+use cairn_ledger::ids::{Height, PublicKey};
 use cairn_store::{StoreError, StoreReader};
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
@@ -38,12 +39,14 @@ mod source;
 mod table;
 #[cfg(test)]
 mod tests;
+mod unindexed;
 mod writer;
 
 pub use cursor::remove_if_unusable;
 use cursor::{Cursor, Demand, Progress, Shared};
 pub use posting::add_counterparties;
 pub use reader::{AccountsAt, Listed, MovementRange};
+pub use unindexed::{NotSummed, UnindexedAccount};
 
 /// The name of the index in a validator's data directory.
 pub const DIRECTORY: &str = "accounts";
@@ -72,7 +75,8 @@ pub enum NotIndexed {
 pub struct Accounts {
     shared: Arc<Shared>,
     cursor: Mutex<Option<JoinHandle<()>>>,
-    is_pruned: bool,
+    /// `None` on a node that prunes.
+    store: Option<Arc<dyn StoreReader>>,
 }
 
 impl Accounts {
@@ -86,7 +90,8 @@ impl Accounts {
         metrics: Arc<Metrics>,
     ) -> Result<Self, StoreError> {
         let shared = Arc::new(Shared::default());
-        let cursor = Cursor { shared: Arc::clone(&shared), settings, store, metrics };
+        let cursor =
+            Cursor { shared: Arc::clone(&shared), settings, store: Arc::clone(&store), metrics };
         let started =
             thread::Builder::new().name("accounts".to_owned()).spawn(move || cursor.run());
         let failed = |source| StoreError::Io {
@@ -94,7 +99,7 @@ impl Accounts {
             path: DIRECTORY.to_owned(),
             source,
         };
-        Ok(Self { shared, cursor: Mutex::new(Some(started.map_err(failed)?)), is_pruned: false })
+        Ok(Self { shared, cursor: Mutex::new(Some(started.map_err(failed)?)), store: Some(store) })
     }
 
     /// Removes the index of a node that prunes: it would grow with the history, and could not be rebuilt.
@@ -103,7 +108,7 @@ impl Accounts {
     /// When the directory cannot be removed.
     pub fn pruned(directory: &Path) -> Result<Self, StoreError> {
         cursor::remove(directory)?;
-        Ok(Self { shared: Arc::default(), cursor: Mutex::default(), is_pruned: true })
+        Ok(Self { shared: Arc::default(), cursor: Mutex::default(), store: None })
     }
 
     /// The accounts after a stored block.
@@ -111,7 +116,7 @@ impl Accounts {
     /// # Errors
     /// When the index does not have the block within `timeout`. It keeps working towards it.
     pub async fn at(&self, height: Height, timeout: Duration) -> Result<AccountsAt, NotIndexed> {
-        if self.is_pruned {
+        if self.store.is_none() {
             return Err(NotIndexed::Pruned);
         }
         {
@@ -126,6 +131,11 @@ impl Accounts {
         let has_height = |progress: &Progress| progress.at(height).is_ok();
         drop(tokio::time::timeout(timeout, progress.wait_for(has_height)).await);
         progress.borrow().at(height)
+    }
+
+    /// Reads the balances of a key after a stored block without the index; `None` on a node that prunes.
+    pub fn unindexed(&self, owner: PublicKey, height: Height) -> Option<UnindexedAccount> {
+        Some(UnindexedAccount::new(Arc::clone(self.store.as_ref()?), owner, height))
     }
 
     /// Writes the newest rows to disk, and ends the thread.

@@ -186,12 +186,7 @@ impl Posting {
         for (owners, amount) in self.net(spent) {
             for key in &owners.keys {
                 let part = parts.entry(*key).or_default();
-                match owners.receiver {
-                    Some(receiver) if receiver == *key => part.net.escrow_in += amount,
-                    Some(_) => part.net.escrow_out += amount,
-                    None if owners.keys.len() == 1 => part.net.own += amount,
-                    None => part.net.joint += amount,
-                }
+                owners.credit(key, amount, &mut part.net);
                 part.partners.extend(owners.parties().into_iter().flatten());
                 if owners.receiver.is_some() && amount > 0 {
                     part.escrow = Some(MovementKind::Escrowed);

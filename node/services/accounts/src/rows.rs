@@ -111,6 +111,16 @@ impl Owners {
         self.receiver.is_none().then_some(key)
     }
 
+    /// Adds shares of these owners to the balance of `key`, which is one of them.
+    pub(crate) fn credit(&self, key: &PublicKey, amount: i128, balance: &mut Amounts) {
+        match self.receiver {
+            Some(receiver) if receiver == *key => balance.escrow_in += amount,
+            Some(_) => balance.escrow_out += amount,
+            None if self.keys.len() == 1 => balance.own += amount,
+            None => balance.joint += amount,
+        }
+    }
+
     /// The sender and the receiver of an escrow.
     pub(crate) fn parties(&self) -> Option<[PublicKey; 2]> {
         let receiver = self.receiver?;

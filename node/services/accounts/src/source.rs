@@ -117,7 +117,7 @@ impl Outline {
 
 /// The shares of a simple output: its condition is the signature of its one listed owner. An imported output may list
 /// another key than its condition has.
-fn simple_shares(row: &OutputRow) -> Option<Shares> {
+pub(crate) fn simple_shares(row: &OutputRow) -> Option<Shares> {
     let [key] = *row.owners else { return None };
     (row.condition == Fingerprint::of_key(&key)).then(|| Shares {
         owners: Owners { keys: vec![key], signatures: 1, receiver: None },

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::Uri, response::Response};
-use cairn_accounts::{AccountsAt, Listed, MovementRange};
+use cairn_accounts::{AccountsAt, Listed, MovementRange, NotSummed};
 use cairn_api_types::{
     AssetOrigin,
     accounts::{
@@ -28,6 +28,7 @@ use super::{
 };
 use crate::{
     Api, ApiState, PathSegment,
+    certified::pinned_height,
     error::ApiError,
     reads::{
         PAGE_BYTES_MAX, asset_ids::missing_asset_error, assets::creation_place, entries,
@@ -62,7 +63,8 @@ struct PageParameters {
 
 /// The balances of a key
 ///
-/// One row for each asset of which it has shares, the oldest holding first.
+/// One row for each asset of which it has shares: the oldest holding first, or while the index is behind the
+/// asset with the oldest unspent output.
 #[utoipa::path(
     get,
     path = "/api/v2/accounts/{key}/balances",
@@ -89,20 +91,14 @@ pub(super) async fn balances(
 
 async fn get_balances(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError> {
     let known = ["asset_id", "class", "include", "limit", "cursor"];
-    let request = AccountRequest::parse(api, uri, &known).await?;
+    let mut request = AccountRequest::parse(api, uri, &known).await?;
     let with_holding = request.parameters.has_keyword("include", "holding")?;
     let owner = parse_public_key("key", key)?;
     let asset = request.check_asset(api).await?;
     let class = request.check_class(api).await?;
     let as_of = request.cutoff.as_of;
-    let from = request.from.unwrap_or(0);
-    let limit = request.limit;
 
-    let reading = api.read_accounts(as_of, move |accounts| match asset {
-        Some(asset) => Ok(Listed { items: vec![accounts.balance_row(&owner, asset)?], next: None }),
-        None => accounts.balances(&owner, from, limit),
-    });
-    let Listed { items: balances, next } = reading.await?;
+    let Listed { items: balances, next } = read_balances(api, &mut request, owner, asset).await?;
     let completing = api.read_blocking(move |query| {
         let mut rows = Vec::new();
         for balance in balances {
@@ -117,6 +113,65 @@ async fn get_balances(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, 
     });
     let items = completing.await?;
     Ok(request.page_response(Listed { items, next }))
+}
+
+/// Reads a page from the index, or from the key's unspent outputs if the index is behind. The two have their rows in
+/// different orders, so a list goes on as it began.
+async fn read_balances(
+    api: &Arc<Api>,
+    request: &mut AccountRequest,
+    owner: PublicKey,
+    asset: Option<TransactionId>,
+) -> Result<Listed<Balance>, ApiError> {
+    if request.is_unindexed {
+        let page = sum_outputs(api, request, owner, asset).await?;
+        let advice = "this page needs too many outputs: read the list again without `cursor`";
+        return page.ok_or_else(|| ApiError::TooMuch(advice.to_owned()));
+    }
+    let from = request.from.unwrap_or(0);
+    let limit = request.limit;
+    let indexed = api.read_accounts(request.cutoff.as_of, move |accounts| match asset {
+        Some(asset) => Ok(Listed { items: vec![accounts.balance_row(&owner, asset)?], next: None }),
+        None => accounts.balances(&owner, from, limit),
+    });
+    let behind = match indexed.await {
+        Err(behind @ ApiError::IndexBehind { .. }) if request.from.is_none() => behind,
+        page => return page,
+    };
+    // All signers of a certified read must compute the same bytes, also those whose index is current.
+    let is_certified = pinned_height().is_some();
+    let is_same_as_indexed = |page: &Listed<Balance>| page.items.len() <= 1 && page.next.is_none();
+    let page = sum_outputs(api, request, owner, asset).await?;
+    request.is_unindexed = true;
+    page.filter(|page| !is_certified || is_same_as_indexed(page)).ok_or(behind)
+}
+
+/// A page of balances from the key's unspent outputs; `None` if they are too many.
+async fn sum_outputs(
+    api: &Api,
+    request: &AccountRequest,
+    owner: PublicKey,
+    asset: Option<TransactionId>,
+) -> Result<Option<Listed<Balance>>, ApiError> {
+    api.require_history()?;
+    let account =
+        api.accounts.unindexed(owner, request.cutoff.as_of).ok_or(ApiError::NoAccounts)?;
+    let from = request.from.unwrap_or(0);
+    let limit = request.limit;
+    api.read_blocking(move |_| {
+        let page = match asset {
+            Some(asset) => {
+                account.balance_row(asset).map(|row| Listed { items: vec![row], next: None })
+            }
+            None => account.balances(from, limit),
+        };
+        match page {
+            Ok(page) => Ok(Some(page)),
+            Err(NotSummed::TooMuch) => Ok(None),
+            Err(NotSummed::Store(error)) => Err(error.into()),
+        }
+    })
+    .await
 }
 
 fn is_of_class(query: &Query, asset: TransactionId, class: &str) -> Result<bool, StoreError> {

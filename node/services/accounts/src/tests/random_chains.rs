@@ -64,6 +64,10 @@ async fn all_reads_at_all_heights_agree_with_a_scan() {
             for owner in 0..KEYS {
                 model.compare_account(&then, step, owner);
                 model.compare_statement(&then, step, owner);
+                // These reads parse transactions, which is slow.
+                if height % 10 == 0 {
+                    model.compare_unindexed(&then, &accounts, public(owner));
+                }
             }
         }
     }
@@ -197,6 +201,22 @@ impl Model {
             expected,
             found.map(|it| (it.output.into(), it.amount, it.receiver == key)).collect::<Vec<_>>()
         );
+    }
+
+    fn compare_unindexed(&self, then: &AccountsAt, accounts: &Accounts, owner: PublicKey) {
+        let unindexed = || accounts.unindexed(owner, then.height).unwrap();
+        for asset in self.assets() {
+            assert_eq!(
+                unindexed().balance_row(asset).unwrap(),
+                then.balance_row(&owner, asset).unwrap()
+            );
+        }
+        let mut expected = then.balances(&owner, 0, usize::MAX).unwrap().items;
+        let found = all_pages(|from| Ok(unindexed().balances(from.unwrap_or(0), 3).unwrap()));
+        let mut found: Vec<_> = found.collect();
+        expected.sort_by_key(|balance| balance.asset_id);
+        found.sort_by_key(|balance| balance.asset_id);
+        assert_eq!(found, expected);
     }
 
     fn compare_statement(&mut self, then: &AccountsAt, step: usize, owner: u32) {

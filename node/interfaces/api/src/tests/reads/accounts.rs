@@ -1,6 +1,10 @@
 //! The routes of accounts: heights, dates, pages and rejections.
 
+use cairn_query::At;
+use cairn_verifier::read::Question;
+
 use super::*;
+use crate::certified::{Certify, Uncertified};
 
 async fn story() -> Story {
     let mut story = Story::tell().await;
@@ -103,7 +107,82 @@ async fn neither_a_mistake_nor_an_index_that_is_behind_is_answered_with_zero() {
     for (path, code) in table {
         assert_eq!(story.get(&path).await.json()["code"], code, "{path}");
     }
-    let reply = story.get(&format!("{account}/balances")).await;
+    let reply = story.get(&format!("{account}/statement")).await;
     assert_eq!((reply.status.as_u16(), reply.header("retry-after")), (503, "1"));
     assert_eq!(json!([reply.json()["height"], reply.json()["wanted_height"]]), json!([0, 3]));
+}
+
+#[tokio::test]
+async fn a_cold_index_fails_no_balance() {
+    let warm = story().await;
+    let cold = Story::tell().await;
+    cold.world.api.accounts.stop();
+    let asset = warm.made.id;
+    let queries = [
+        String::new(),
+        "as_of=2".to_owned(),
+        "include=holding".to_owned(),
+        format!("asset_id={asset}"),
+        format!("asset_id={asset}&as_of=0"),
+    ];
+    for owner in 1..=5 {
+        for query in &queries {
+            let path = format!("/accounts/{}/balances?{query}", public(owner));
+            assert_eq!(cold.json(&path).await, warm.json(&path).await, "{path}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_list_of_balances_goes_on_in_the_order_in_which_it_began() {
+    let warm = story().await;
+    let cold = Story::tell().await;
+    cold.world.api.accounts.stop();
+    let owner = key(7);
+    let [older, newer] = ["older", "newer"].map(|name| create(&owner, name, &[(&[public(7)], 2)]));
+    let renewed = transfer(older.id, &[(&owner, older.output(0))], &[(&[public(7)], 2)]);
+    for signed in [&older, &newer, &renewed] {
+        warm.world.commit(signed).await;
+        cold.world.commit(signed).await;
+    }
+    let path = format!("/accounts/{}/balances?limit=1", public(7));
+    let next = |page: &Value| format!("{path}&cursor={}", page["next_cursor"].as_str().unwrap());
+
+    let first = cold.json(&path).await;
+    assert_eq!(first["items"][0]["asset_id"], json!(newer.id));
+    for story in [&cold, &warm] {
+        let last = story.json(&next(&first)).await;
+        assert_eq!(
+            json!([last["items"][0]["asset_id"], last["next_cursor"]]),
+            json!([older.id, null])
+        );
+    }
+    let first = warm.json(&path).await;
+    assert_eq!(first["items"][0]["asset_id"], json!(older.id));
+    assert_eq!(cold.get(&next(&first)).await.json()["code"], "INDEX_BEHIND");
+}
+
+/// The test computes results as a signer does, and collects no signatures.
+#[derive(Debug)]
+struct NoSignatures;
+
+#[async_trait::async_trait]
+impl Certify for NoSignatures {
+    async fn certify(&self, _: &Question, _: Height) -> Result<At<String>, Uncertified> {
+        Err(Uncertified::Unavailable("no signers".to_owned()))
+    }
+}
+
+#[tokio::test]
+async fn a_signer_with_a_cold_index_signs_no_list_in_another_order() {
+    let story = Story::tell().await;
+    story.world.api.accounts.stop();
+    for name in ["one", "two"] {
+        story.world.commit(&create(&key(7), name, &[(&[public(7)], 2)])).await;
+    }
+    let results = story.world.api.certify_with(Arc::new(NoSignatures));
+    let question = Question::parse(&format!("/api/v2/accounts/{}/balances", public(7))).unwrap();
+    assert!(results.compute(&question, Height(4)).await.is_ok(), "one row has one order");
+    let refused = results.compute(&question, Height(5)).await.unwrap_err();
+    assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
 }

@@ -22,12 +22,17 @@ use crate::{
     with_height,
 };
 
+/// The last byte of the token of a list that is read without the index. Earlier versions reject the longer token.
+const UNINDEXED: u8 = 1;
+
 /// The height and the page that a request selects.
 pub(super) struct AccountRequest {
     pub(super) parameters: QueryParameters,
     pub(super) cutoff: Cutoff,
-    /// The position in the index at which the page begins; `None` for the first page.
+    /// The position at which the page begins; `None` for the first page.
     pub(super) from: Option<u64>,
+    /// Whether the positions are those of a list that is read without the index.
+    pub(super) is_unindexed: bool,
     pub(super) limit: usize,
     period: Period,
     scope: CursorScope,
@@ -46,8 +51,13 @@ impl AccountRequest {
         let period = Period::parse(&parameters)?;
 
         let mut from = None;
-        let cutoff = if let Some(cursor) = cursor {
+        let mut is_unindexed = false;
+        let cutoff = if let Some(mut cursor) = cursor {
             // `next_cursor` writes this token.
+            is_unindexed = cursor.token.get(9..) == Some(&[UNINDEXED]);
+            if is_unindexed {
+                cursor.token.pop();
+            }
             let [position @ .., is_final] = cursor.fixed_token::<9>()?;
             from = Some(u64::from_be_bytes(position));
             Cutoff {
@@ -66,7 +76,7 @@ impl AccountRequest {
         } else {
             Cutoff { as_of: resolve_height(api, requested_height).await?, is_final: true }
         };
-        Ok(Self { parameters, cutoff, from, limit, period, scope })
+        Ok(Self { parameters, cutoff, from, is_unindexed, limit, period, scope })
     }
 
     /// Returns the parameter `asset_id`. It fails if there is no such asset.
@@ -110,11 +120,12 @@ impl AccountRequest {
         }
     }
 
-    /// The cursor of the page that begins at the position `next`. Its token is that position in 8 bytes, and a byte
-    /// that says whether the cutoff is final.
+    /// The cursor of the page that begins at the position `next`. Its token is that position in 8 bytes, a byte
+    /// that says whether the cutoff is final, and possibly [`UNINDEXED`].
     pub(super) fn next_cursor(&self, next: Option<u64>) -> Option<String> {
         let mut token = next?.to_be_bytes().to_vec();
         token.push(u8::from(self.cutoff.is_final));
+        token.extend(self.is_unindexed.then_some(UNINDEXED));
         Some(Cursor { as_of: self.cutoff.as_of, token }.encode(&self.scope))
     }
 
