@@ -12,7 +12,7 @@ use std::{
 use cairn_api::config::{ApiConfig, ApiSection};
 use cairn_base::{
     exit::{ExitCode, Failure},
-    files::{advise, sync_directory_of},
+    files::{advise, exists, sync_directory_of},
     text,
     toml_text::parse_toml,
 };
@@ -135,16 +135,16 @@ impl Config {
 pub fn init(directory: &Path) -> Result<PathBuf, Failure> {
     let config_file = directory.join(CONFIG_FILE);
     let secret_file = directory.join(SECRET_FILE);
-    // A new secret beside an existing configuration would hide that the old one is lost.
-    if config_file.exists() {
-        return Ok(config_file);
-    }
     let unwritten = |error: io::Error| {
         let code = ExitCode::Key.or_full(&error);
         Failure::new(code, format!("cannot write in {}: {}", directory.display(), advise(error)))
     };
+    // A new secret beside an existing configuration would hide that the old one is lost.
+    if exists(&config_file).map_err(unwritten)? {
+        return Ok(config_file);
+    }
     cairn_keys::make_directory(directory).map_err(unwritten)?;
-    if !secret_file.exists() {
+    if !exists(&secret_file).map_err(unwritten)? {
         let text = MasterSecret::generate().private_text() + "\n";
         write_new(&secret_file, &text, 0o600).map_err(unwritten)?;
     }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::{text, toml_text::parse_toml};
+use cairn_base::{files, text, toml_text::parse_toml};
 use cairn_history::History;
 use cairn_ledger::validator_set::ValidatorSet;
 use cairn_mesh::{Addresses, Mesh, Peer};
@@ -33,14 +33,14 @@ const READ_EVERY: Duration = Duration::from_secs(1);
 /// A sentence that names the file and what is wrong. A missing file has no addresses.
 pub(crate) fn listed_addresses(path: &Path) -> Result<Addresses, String> {
     let read = || -> Result<Addresses, String> {
+        if !files::exists(path).map_err(|error| error.to_string())? {
+            return Ok(Addresses::new());
+        }
         let text = text::read(path).map_err(|error| error.to_string())?;
         let listed: Addresses = parse_toml(&text)?;
         listed.iter().try_for_each(|(name, address)| check_host_port(name, address))?;
         Ok(listed)
     };
-    if !path.exists() {
-        return Ok(Addresses::new());
-    }
     read().map_err(|why| format!("{}: {why}", path.display()))
 }
 

@@ -14,7 +14,7 @@ use std::{
     },
 };
 
-use cairn_base::files::{RESERVE_BYTES, check_room};
+use cairn_base::files::{self, RESERVE_BYTES, check_room};
 use cairn_ledger::encoding::Reader;
 use cairn_store::{
     StoreError,
@@ -95,7 +95,10 @@ impl Table {
     /// Opens a table, and compares its files with their checksums.
     pub(crate) fn open(directory: Option<&Path>) -> Result<Self> {
         let table = Self { directory: directory.map(Path::to_owned), ..Self::default() };
-        if let Some(directory) = directory.filter(|it| it.exists()) {
+        if let Some(directory) = directory
+            && files::exists(directory)
+                .map_err(|error| sorted::store_error("opening", directory, error.into()))?
+        {
             let failed = |error: fjall::Error| {
                 if sorted::is_transient(&error) {
                     IndexError::Transient(sorted::store_error("opening", directory, error))

@@ -17,7 +17,7 @@ use cairn_ledger::{
 };
 use cairn_store::Findings;
 
-use crate::{LOG_TARGET, Problem, config::Config, failures::journal_failure};
+use crate::{LOG_TARGET, Problem, config::Config, failures::journal_failure, start::exists};
 
 /// The signing state: whether this validator may sign, and with what.
 pub(crate) struct Signing {
@@ -54,7 +54,7 @@ pub(crate) fn set_aside_replaced_key(
     findings: &Findings<Problem>,
 ) -> Result<(), Failure> {
     let path = data.join("consensus.key");
-    if !path.exists() || !record.is_retired(&keys::read(&path)?.public()) {
+    if !exists(&path)? || !record.is_retired(&keys::read(&path)?.public()) {
         return Ok(());
     }
     tracing::warn!(target: LOG_TARGET, "the chain has replaced the consensus key: makes a new one");
@@ -70,7 +70,7 @@ fn set_aside_taken_key(
 ) -> Result<(), Failure> {
     let path = data.join("consensus.key");
     let epoch = history.epoch();
-    if epoch.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
+    if epoch.made == Height(0) || !exists(&path)? || !keys::is_unused(&path)? {
         return Ok(());
     }
     let holder = ValidatorIndex::from_consensus_key(&epoch.set, &keys::read(&path)?.public());
@@ -97,7 +97,7 @@ fn set_aside_key(
 /// this, the validator would make another one, and not vote.
 pub(crate) fn check_not_misplaced(config: &Config) -> Result<(), Failure> {
     let expected = config.data.join("consensus.key");
-    if expected.exists() {
+    if exists(&expected)? {
         return Ok(());
     }
     let nearby_directories =
@@ -128,7 +128,7 @@ pub(crate) fn open_signing(
     let path = data.join("consensus.key");
     let set = &history.epoch().set;
     set_aside_taken_key(data, history, role, findings)?;
-    if !path.exists() {
+    if !exists(&path)? {
         keys::write_new(&path, &keys::generate())?;
     }
     let key = keys::read(&path)?;
@@ -163,14 +163,14 @@ pub(crate) fn open_signing(
         let opened = Journal::open(&journal_path, chain, key.public(), tip);
         opened.is_err_and(|error| error.may_follow())
     };
-    if is_newly_registered && journal_path.exists() && is_unusable() {
+    if is_newly_registered && exists(&journal_path)? && is_unusable() {
         std::fs::rename(&journal_path, data.join("journal.old")).map_err(|error| {
             Failure::general(format!("the old journal cannot be renamed: {error}"))
         })?;
     }
     // The file of a key records whether the key was ever used. The missing journal of a used key is lost,
     // so its signatures are unknown.
-    if !journal_path.exists()
+    if !exists(&journal_path)?
         && (is_newly_registered || (keys::is_unused(&path)? && tip == Height(0)))
     {
         drop(Journal::create(&journal_path, chain, key.public()).map_err(journal_failure)?);

@@ -10,7 +10,7 @@ use std::{
 };
 
 use cairn_api::NodeStatus;
-use cairn_base::{clock::Stopwatch, text, toml_text::parse_toml};
+use cairn_base::{clock::Stopwatch, files, text, toml_text::parse_toml};
 use cairn_keys::member::{Draft, MemberKey};
 use cairn_ledger::{
     federation::{Federation, Observer, ObserverAction, ObserverChange},
@@ -104,7 +104,7 @@ impl ObserverEnrolments {
 
     /// Submits the first change that is possible. Fails for the first that is not, which holds up no other.
     fn compare(&self, path: &Path, last: &mut LastComparison) -> Result<(), String> {
-        if self.desired.is_none() && !path.exists() {
+        if self.desired.is_none() && !files::exists(path).map_err(|error| error.to_string())? {
             return Ok(());
         }
         let desired: DesiredObservers = parse_toml(&text::read(path).map_err(|it| it.to_string())?)

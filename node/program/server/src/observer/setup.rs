@@ -76,7 +76,7 @@ impl ObserverSetup {
                 )));
             }
         }
-        let key = if key_file.exists() { keys::read(&key_file)? } else { keys::generate() };
+        let key = if exists(&key_file)? { keys::read(&key_file)? } else { keys::generate() };
         let (is_admitted, unreachable) = self.probe(&key)?;
         if must_answer && unreachable.len() == self.peers.len() {
             return Err(Failure::general(format!(
@@ -85,7 +85,7 @@ impl ObserverSetup {
             )));
         }
         keys::make_directory(directory).map_err(|error| create_dir_failure(directory, error))?;
-        if !key_file.exists() {
+        if !exists(&key_file)? {
             keys::write_new(&key_file, &key)?;
         }
         for (path, text) in &missing_files {

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::{in_file, sync_directory, sync_directory_of};
+use cairn_base::files::{self, in_file, sync_directory, sync_directory_of};
 use cairn_ledger::ids::ChainId;
 use openraft::{EmptyNode, EntryPayload, Membership};
 
@@ -223,7 +223,7 @@ fn prepare_log(
         log.write(vec![first_entry(config.validators)])?;
     }
     let marker = config.directory.join(MARKER_FILE);
-    if !marker.exists() {
+    if !files::exists(&marker)? {
         fs::File::create(&marker)?.sync_all()?;
         sync_directory(&config.directory)?;
     }

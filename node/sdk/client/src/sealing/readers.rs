@@ -175,7 +175,11 @@ impl Client {
 }
 
 fn kept_in(file: &Path) -> Result<ReaderKeys, SealingError> {
-    if file.exists() { Ok(ReaderKeys::load(file)?) } else { Ok(ReaderKeys::default()) }
+    match cairn_base::files::exists(file) {
+        Ok(false) => Ok(ReaderKeys::default()),
+        // If the system cannot tell, loading reports why.
+        Ok(true) | Err(_) => Ok(ReaderKeys::load(file)?),
+    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::sync_directory_of;
+use cairn_base::files::{exists, sync_directory_of};
 
 use crate::{Error, error::DirectoryFault, scratch::remove_marked};
 
@@ -24,7 +24,8 @@ pub fn has_files(directory: &Path) -> bool {
 /// Finishes an import or a restore that was killed while it moved its complete files into place.
 pub fn finish_import(directory: &Path) -> Result<(), Error> {
     let inside = directory.join(INSIDE);
-    if inside.join(MOVING).exists() {
+    let unreadable = |source| DirectoryFault::Unreadable { path: directory.to_owned(), source };
+    if exists(&inside.join(MOVING)).map_err(unreadable)? {
         move_up(&inside, directory).map_err(|error| Error::unwritable(directory, error))?;
     }
     Ok(())
@@ -78,7 +79,8 @@ impl DraftDirectory {
         };
         let mark = path.join(MARK);
         // An import that was killed before it made the mark has left an empty directory.
-        if path.exists() && fs::remove_dir(&path).is_err() {
+        let is_left = exists(&path).map_err(|error| Error::unwritable(&path, error))?;
+        if is_left && fs::remove_dir(&path).is_err() {
             // Removes the draft of an import that was killed, and nothing else.
             let left = File::open(&mark).map_err(|_| DirectoryFault::ForeignDraft(path.clone()))?;
             left.try_lock().map_err(|_| DirectoryFault::Busy(path.clone()))?;
@@ -135,7 +137,7 @@ fn move_up(draft: &Path, directory: &Path) -> io::Result<()> {
         fs::rename(draft.join(&name), directory.join(&name))?;
     }
     File::open(directory)?.sync_all()?;
-    if draft.join(LAST).exists() {
+    if exists(&draft.join(LAST))? {
         fs::rename(draft.join(LAST), directory.join(LAST))?;
     }
     File::open(directory)?.sync_all()?;

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::sync_directory_of;
+use cairn_base::files::{exists, sync_directory_of};
 use cairn_ledger::{block::Block, genesis::Genesis, ids::Height, limits::FRAME_BYTES_MAX};
 use sha2::{Digest, Sha256};
 
@@ -259,7 +259,7 @@ impl Drop for DraftFile {
 }
 
 fn refuse_existing(path: &Path) -> Result<(), Error> {
-    if path.exists() {
+    if exists(path).map_err(|error| Error::unwritable(path, error))? {
         return Err(Error::Exists(path.to_owned()));
     }
     Ok(())

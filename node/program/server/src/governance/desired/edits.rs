@@ -10,7 +10,7 @@ use std::{
     path::Path,
 };
 
-use cairn_base::{text, toml_text::parse_toml};
+use cairn_base::{files, text, toml_text::parse_toml};
 use cairn_history::History;
 use cairn_ledger::{
     federation::{Federation, Member},
@@ -253,7 +253,7 @@ fn update_edits<T>(data: &Path, update: impl FnOnce(&mut Edits) -> T) -> Result<
 
 fn removals(members: &Path) -> Result<Option<Removals>, String> {
     let path = members.with_file_name(REMOVALS_FILE);
-    if !path.exists() {
+    if !files::exists(&path).map_err(|error| files::in_file(&path)(error).to_string())? {
         return Ok(None);
     }
     let text = text::read(&path).map_err(|error| error.to_string());
@@ -269,6 +269,17 @@ mod tests {
     };
 
     use super::*;
+
+    #[test]
+    fn removals_that_cannot_be_looked_at_are_not_absent() {
+        let scratch = cairn_testing::Scratch::in_memory();
+        std::fs::create_dir_all(&scratch.0).unwrap();
+        let members = scratch.0.join("members.toml");
+        assert!(removals(&members).unwrap().is_none());
+        // A link to itself makes `stat` fail, also for root.
+        std::os::unix::fs::symlink(REMOVALS_FILE, scratch.0.join(REMOVALS_FILE)).unwrap();
+        assert!(removals(&members).is_err());
+    }
 
     fn key(of: u8) -> PublicKey {
         SigningKey::from_seed([of; 32]).public()

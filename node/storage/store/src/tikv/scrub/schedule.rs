@@ -21,7 +21,7 @@ use cairn_ledger::{
 use super::{ChainState, Pass, Scrub, StepSize};
 use crate::{
     Problem, StoreError,
-    files::{io_error, remove_if_there},
+    files::{exists, io_error, remove_if_there},
     scrub_position::{PositionFile, ScrubPosition},
     threads::lower_priority,
     tikv::signals::Wakeup,
@@ -48,8 +48,10 @@ impl Scrub {
                 pass = Some(*resumed);
                 Duration::ZERO
             }
-            // Damage is still noted, so the next pass does not wait for the end of the period.
-            Resumed::Ended { .. } if self.tikv.damage_note().exists() => Duration::ZERO,
+            // Damage is still noted, or may be, so the next pass does not wait for the end of the period.
+            Resumed::Ended { .. } if exists(self.tikv.damage_note()).unwrap_or(true) => {
+                Duration::ZERO
+            }
             Resumed::Ended { began_ms } => time_to_next_pass(began_ms, period),
         };
         loop {
