@@ -12,14 +12,14 @@ use cairn_node::{
     chain::{journal::Journal, machine::Record, message::SignedVote},
     keys,
 };
-use cairn_simulator::run_in_simulator;
+use cairn_simulator::{Fault, MACHINE, run_in_simulator};
 use cairn_store::testing::Draft;
 use serde_json::{Value, json};
 
 use super::{
     client::Client,
     commands::Shell,
-    federation::{Federation, Node, until},
+    federation::{Federation, Node, program, until},
     terms,
 };
 
@@ -227,6 +227,39 @@ fn a_signer_of_a_recovery_casts_no_vote_at_its_height() {
     drill.sign("second.json", &[0, 1, 2]);
     assert!(drill.does_not_apply("first.json").contains("too few validators signed"));
     drill.apply("second.json");
+}
+
+#[test]
+fn the_signatures_of_a_recovery_outlast_a_power_cut() {
+    run_in_simulator!();
+    if cairn_simulator::seed().is_none() {
+        // Only the simulator can cut the power.
+        cairn_simulator::skipped();
+        return;
+    }
+    let mut drill = Drill::start(3, "power-cut");
+    drill.replace(&[2, 3]);
+    let mut torn = Vec::new();
+    let mut run_and_cut_power = |arguments: &[&str]| {
+        let line = [&["federation", "recover"], arguments].concat();
+        let mut command = drill.shell.command_of(&program(), &line);
+        let output = command.env(MACHINE, "laptop").output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let document = drill.federation.scratch.0.join("recovery.json");
+        let written = fs::read_to_string(&document).unwrap();
+        Fault::PowerCut("laptop".to_owned()).inject();
+        if fs::read_to_string(&document).unwrap() != written {
+            torn.push(line.join(" "));
+            fs::write(&document, written).unwrap();
+        }
+    };
+    run_and_cut_power(&["--admin", &drill.admin(0), "--out", "recovery.json"]);
+    for member in 0..4 {
+        let key = format!("validator-{member}/member.key");
+        run_and_cut_power(&["sign", "recovery.json", "--key", &key]);
+    }
+    assert!(torn.is_empty(), "{torn:#?}");
+    drill.apply("recovery.json");
 }
 
 #[test]

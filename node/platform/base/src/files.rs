@@ -1,8 +1,12 @@
-//! Durable changes to directories, free space, and errors that say what to do.
+//! Atomic writes, durable changes to directories, free space, and errors that say what to do.
+
+mod draft;
 
 use std::{fs::File, io, path::Path};
 
 use rustix::{fs::statvfs, io::Errno, process::geteuid};
+
+pub use self::draft::{Draft, FileKind, replace};
 
 /// Free space that is kept for what has to be written. With less, a validator takes no new
 /// transactions, and no file is made ahead of need.

@@ -1,7 +1,7 @@
 //! The operating system, as the other crates use it.
 //!
 //! [`clock`] is the only source of time and random numbers, and [`backoff`] computes the pauses between retries.
-//! [`files`] makes changes to directories durable, and [`pace`] and [`priority`] slow background work down.
+//! [`files`] replaces files atomically and durably, and [`pace`] and [`priority`] slow background work down.
 //! `http` has the settings of HTTP clients. [`text`] and [`toml_text`] read files that people write, and [`exit`]
 //! defines the exit codes.
 

@@ -3,14 +3,14 @@
 mod validators;
 
 use std::{
-    fs::{self, File},
+    fs,
     io::{self, Write},
     path::{Path, PathBuf},
 };
 
 use cairn_base::{
     exit::{ExitCode, Failure},
-    files::sync_directory_of,
+    files::{Draft, FileKind},
     text,
 };
 use cairn_ledger::{block::BlockReference, trust::Trust};
@@ -73,8 +73,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
     match command {
         Command::New { file, genesis } => {
             let (trust, _) = read(genesis)?;
-            // Unlike a rename, a link does not replace an existing file.
-            write(file, &trust, |draft| fs::hard_link(draft, file))?;
+            write(file, &trust, Draft::publish_new)?;
             Ok(printed(&trust, &[]))
         }
         Command::Add { file, recovery } => {
@@ -82,7 +81,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             for recovery in recovery {
                 trust.add_recovery(*recovery).map_err(|why| Failure::general(why).advise("if the file is wrong, delete that entry of `recoveries` in it, or make it anew with `cairn trust new`"))?;
             }
-            write(file, &trust, |draft| fs::rename(draft, file))?;
+            write(file, &trust, Draft::publish)?;
             Ok(printed(&trust, &[]))
         }
         Command::Checkpoint { file, height, own, connection } => {
@@ -100,13 +99,13 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             let mut printed = printed(&trust, &validators.urls());
             if let Some(new) = trust.checkpoint().filter(|_| trust != before) {
                 let kept = file.with_added_extension(format!("before-{}", new.block.height));
-                write(&kept, &before, |draft| fs::rename(draft, &kept))?;
+                write(&kept, &before, Draft::publish)?;
                 printed.table += &format!(
                     "\nReceipts up to the checkpoint may need the earlier file, which is now {}.\n",
                     kept.display()
                 );
             }
-            write(file, &trust, |draft| fs::rename(draft, file))?;
+            write(file, &trust, Draft::publish)?;
             Ok(printed)
         }
         Command::Show { file } => Ok(printed(&read(file)?.0, &[])),
@@ -158,18 +157,11 @@ fn read_to_extend(path: &Path) -> Result<Trust, Failure> {
 fn write(
     path: &Path,
     trust: &Trust,
-    publish: impl FnOnce(&Path) -> io::Result<()>,
+    publish: impl FnOnce(Draft) -> io::Result<()>,
 ) -> Result<(), Failure> {
-    let draft = path.with_added_extension(format!("draft-{}", std::process::id()));
-    let written = File::create(&draft).and_then(|mut file| {
-        file.write_all(trust.to_json().as_bytes())?;
-        file.sync_all()?;
-        publish(&draft)?;
-        sync_directory_of(path)
-    });
-    // Fails after a rename, which moved the file.
-    let _ = fs::remove_file(&draft);
-    written.map_err(|error| Failure::general(format!("cannot write {}: {error}", path.display())))
+    Draft::write(path, FileKind::Document, |file| file.write_all(trust.to_json().as_bytes()))
+        .and_then(publish)
+        .map_err(|error| Failure::general(format!("cannot write {}: {error}", path.display())))
 }
 
 /// `agreeing` are the URLs of the validators that were asked.

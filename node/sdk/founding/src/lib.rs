@@ -13,7 +13,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::{clock, text};
+use cairn_base::{
+    clock,
+    files::{self, FileKind},
+    text,
+};
 use cairn_ledger::{
     genesis::{Genesis, Validator},
     ids::PublicKey,
@@ -307,16 +311,8 @@ pub fn for_shell(name: &str) -> String {
 
 /// Writes a file whole or not at all.
 pub fn replace(path: &Path, text: &str) -> Result<(), String> {
-    let mut draft = path.as_os_str().to_owned();
-    draft.push(".draft");
-    let draft = PathBuf::from(draft);
-    let write = || {
-        let mut file = fs::File::create(&draft)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&draft, path)
-    };
-    write().map_err(|error| named(path, &format!("cannot be written: {error}")))
+    files::replace(path, FileKind::Document, |file| file.write_all(text.as_bytes()))
+        .map_err(|error| named(path, &format!("cannot be written: {error}")))
 }
 
 /// A sentence about a file.

@@ -18,7 +18,7 @@ use cairn_ledger::{ids::base58, signature::SigningKey};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_base::{
     clock,
-    files::{advise, in_file, sync_directory_of},
+    files::{self, FileKind, advise, in_file, sync_directory_of},
     text,
 };
 
@@ -125,15 +125,7 @@ pub fn mark_used(path: &Path, key: &SigningKey) -> Result<(), Failure> {
 
 /// Writes a file atomically. A crash leaves at most a temporary file, which the next call replaces.
 fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
-    let mut draft = path.as_os_str().to_owned();
-    draft.push(".draft");
-    let draft = PathBuf::from(draft);
-    let mut file =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&draft)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(&draft, path)?;
-    sync_directory_of(path)
+    files::replace(path, FileKind::Key, |file| file.write_all(text.as_bytes()))
 }
 
 fn unwritten(path: &Path, error: io::Error) -> Failure {
@@ -276,6 +268,19 @@ mod tests {
         let again = write_new(&path, &generate()).unwrap_err();
         assert!(again.message.contains("never overwritten"), "{again}");
         assert_eq!(read(&path).unwrap().seed(), key.seed());
+        fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[test]
+    fn a_key_does_not_get_the_mode_of_a_leftover_draft() {
+        let directory = std::env::temp_dir().join(format!("cairn-left-{}", std::process::id()));
+        fs::create_dir_all(&directory).unwrap();
+        let path = directory.join("member.key");
+        let leftover = path.with_added_extension("draft");
+        fs::write(&leftover, "").unwrap();
+        fs::set_permissions(&leftover, fs::Permissions::from_mode(0o644)).unwrap();
+        read_or_make(&path).unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
         fs::remove_dir_all(directory).unwrap();
     }
 

@@ -5,12 +5,11 @@
 use std::{
     fs::{self, File},
     io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use cairn_base::files::{RESERVE_BYTES, advise, is_full};
+use cairn_base::files::{self, FileKind, RESERVE_BYTES, advise, is_full};
 use cairn_ledger::ids::ChainId;
 use rustix::fs::{FlockOperation, flock};
 
@@ -78,12 +77,12 @@ pub(super) fn damaged_path<'a>(error: &'a StoreError, directory: &'a Path) -> &'
 /// Whether a file or directory exists. Unlike [`Path::exists`], it fails when the system cannot tell, because callers
 /// create, replace or delete files that they take for missing.
 pub(super) fn exists(path: &Path) -> Result<bool, StoreError> {
-    cairn_base::files::exists(path).map_err(io_error("looking at", path))
+    files::exists(path).map_err(io_error("looking at", path))
 }
 
 /// Syncs a directory, which makes the names of its files durable.
 pub(super) fn sync_directory(path: &Path) -> Result<(), StoreError> {
-    cairn_base::files::sync_directory(path).map_err(io_error("syncing", path))
+    files::sync_directory(path).map_err(io_error("syncing", path))
 }
 
 /// Replaces a file atomically: after a crash there is the old content or the new one.
@@ -91,42 +90,13 @@ pub fn replace(
     path: &Path,
     write: impl FnOnce(&mut File) -> io::Result<()>,
 ) -> Result<(), StoreError> {
-    replace_through_draft(path, |draft| File::create(draft), write)
+    files::replace(path, FileKind::State, write).map_err(io_error("writing", path))
 }
 
 /// Atomically replaces a file that only its owner may read.
 pub fn replace_secret(path: &Path, secret: &[u8]) -> Result<(), StoreError> {
-    replace_through_draft(path, create_private, |file| file.write_all(secret))
-}
-
-/// Creates a file that no other user can ever have opened. A later change of the mode would not close their descriptors.
-fn create_private(path: &Path) -> io::Result<File> {
-    // A crash may have left a file with another mode. If it cannot be removed, the creation fails.
-    let _ = fs::remove_file(path);
-    File::options().write(true).create_new(true).mode(0o600).open(path)
-}
-
-/// Creates a draft beside `path`, writes and syncs it, and renames it to `path`.
-fn replace_through_draft(
-    path: &Path,
-    create: impl FnOnce(&Path) -> io::Result<File>,
-    write: impl FnOnce(&mut File) -> io::Result<()>,
-) -> Result<(), StoreError> {
-    let draft = path.with_extension("new");
-    let directory = path.parent().expect("files of a store lie in its directory");
-    let write_and_rename = || {
-        let mut file = create(&draft)?;
-        write(&mut file)?;
-        file.sync_all()?;
-        drop(file);
-        fs::rename(&draft, path)
-    };
-    if let Err(error) = write_and_rename() {
-        // An incomplete file is removed, because it may be the reason for the full disk.
-        let _ = fs::remove_file(&draft);
-        return Err(io_error("writing", path)(error));
-    }
-    sync_directory(directory)
+    files::replace(path, FileKind::Secret, |file| file.write_all(secret))
+        .map_err(io_error("writing", path))
 }
 
 /// Removes a file, unless it is gone.
@@ -338,7 +308,7 @@ impl Directory {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::{PermissionsExt, symlink};
+    use std::os::unix::fs::symlink;
 
     use cairn_testing::Scratch;
 
@@ -366,19 +336,5 @@ mod tests {
         assert!(matches!(Directory::lock(&scratch.0), Err(StoreError::InUse { .. })));
         drop(lock);
         Directory::lock(&scratch.0).unwrap();
-    }
-
-    #[test]
-    fn a_secret_is_never_in_a_file_that_others_could_open() {
-        let scratch = Scratch::in_memory();
-        fs::create_dir_all(&scratch.0).unwrap();
-        let path = scratch.0.join("secret");
-        let draft = path.with_extension("new");
-        fs::write(&draft, "").unwrap();
-        let opened_earlier = File::open(&draft).unwrap();
-        replace_secret(&path, b"key").unwrap();
-        assert_eq!(io::read_to_string(opened_earlier).unwrap(), "");
-        assert_eq!(fs::read(&path).unwrap(), b"key");
-        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     }
 }

@@ -1,7 +1,7 @@
 //! `cairn genesis`: creates, shows and checks the genesis of a chain.
 
 use std::{
-    fs::{self, OpenOptions},
+    fs,
     io::Write,
     path::{Path, PathBuf},
     str::FromStr,
@@ -10,6 +10,7 @@ use std::{
 use cairn_base::{
     clock,
     exit::{ExitCode, Failure},
+    files::{Draft, FileKind},
     text,
 };
 use cairn_ledger::{
@@ -168,17 +169,9 @@ pub(crate) fn write_new(path: &Path, genesis: &Genesis) -> Result<(), Failure> {
         )),
         _ => Failure::general(format!("cannot write {}: {error}", path.display())),
     };
-    let draft = path.with_extension("draft");
-    let write = || {
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).open(&draft)?;
-        file.write_all(genesis.to_json().as_bytes())?;
-        file.sync_all()?;
-        // Unlike a rename, a link does not replace an existing file.
-        fs::hard_link(&draft, path)
-    };
-    let written = write();
-    let _ = fs::remove_file(&draft);
-    written.map_err(fail)
+    Draft::write(path, FileKind::Document, |file| file.write_all(genesis.to_json().as_bytes()))
+        .and_then(Draft::publish_new)
+        .map_err(fail)
 }
 
 fn printed(genesis: &Genesis) -> Printed {

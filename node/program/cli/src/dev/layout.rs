@@ -16,12 +16,14 @@
 
 use std::{
     fs,
+    io::Write,
     path::{Path, PathBuf},
 };
 
 use cairn_base::{
     clock,
     exit::{ExitCode, Failure},
+    files::{self, FileKind},
 };
 use cairn_keys as keys;
 use cairn_ledger::{
@@ -384,9 +386,7 @@ pub(super) fn base_port(directory: &Path) -> Option<u16> {
 
 /// Replaces a file in one step, because validators and clients may be reading it.
 pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    let draft = path.with_extension("new");
-    fs::write(&draft, text)
-        .and_then(|()| fs::rename(&draft, path))
+    files::replace(path, FileKind::State, |file| file.write_all(text.as_bytes()))
         .map_err(|error| Failure::general(format!("cannot write {}: {error}", path.display())))
 }
 

@@ -12,6 +12,7 @@ use cairn_api_types::{ApprovalRequest, NodeIdentity, NodeStatus, RecoveryRequest
 use cairn_base::{
     clock::Stopwatch,
     exit::{ExitCode, Failure},
+    files::{self, FileKind},
     text,
 };
 use cairn_keys::member::MemberKey;
@@ -146,7 +147,7 @@ fn first_answering<'a>(
 
 fn new(arguments: &New, context: &Context) -> Result<Printed, Failure> {
     let New { admin, without, discard_undecided, out, ca } = arguments;
-    if out.exists() {
+    if files::exists(out).map_err(|error| unwritable(out, &error))? {
         let why = format!("{} exists: name another file with --out", out.display());
         return Err(Failure::general(why));
     }
@@ -156,7 +157,7 @@ fn new(arguments: &New, context: &Context) -> Result<Printed, Failure> {
     let document = first_answering(admin, ca.as_deref(), context)?.post("/recovery", &request)?;
     let document = parse(&document, Path::new("the document"))?;
     check_keeps_blocks(&document, *discard_undecided)?;
-    write_new(out, &text_of(&document))?;
+    write_new(out, &document)?;
     shown(&document, &out.display().to_string())
 }
 
@@ -192,9 +193,7 @@ fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failure> {
     if let Ok(newer) = read(path) {
         document.merge(newer).map_err(Failure::general)?;
     }
-    let draft = path.with_added_extension(format!("{}.draft", std::process::id()));
-    let written = fs::write(&draft, text_of(&document)).and_then(|()| fs::rename(&draft, path));
-    written.map_err(|error| unwritable(path, &error))?;
+    write(path, &document)?;
     shown(&document, &path.display().to_string())
 }
 
@@ -393,9 +392,15 @@ fn parse(bytes: &[u8], path: &Path) -> Result<Document, Failure> {
     })
 }
 
-fn write_new(path: &Path, text: &str) -> Result<(), Failure> {
-    let written = fs::File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
-    written.map_err(|error| unwritable(path, &error))
+fn write(path: &Path, document: &Document) -> Result<(), Failure> {
+    files::replace(path, FileKind::Document, |file| file.write_all(text_of(document).as_bytes()))
+        .map_err(|error| unwritable(path, &error))
+}
+
+/// It needs no hard link, which the file system of a USB stick may lack.
+fn write_new(path: &Path, document: &Document) -> Result<(), Failure> {
+    fs::File::create_new(path).map_err(|error| unwritable(path, &error))?;
+    write(path, document)
 }
 
 fn unwritable(path: &Path, error: &std::io::Error) -> Failure {

@@ -2,13 +2,12 @@
 //! here, and only names the entry after which the log goes on; see [`super::machine`].
 
 use std::{
-    fs::{self, File},
-    io,
-    os::unix::fs::FileExt,
+    fs,
+    io::{self, Write},
     path::Path,
 };
 
-use cairn_base::files::sync_directory;
+use cairn_base::files::{self, FileKind};
 use cairn_ledger::ids::ChainId;
 
 use super::{
@@ -40,11 +39,6 @@ pub(super) fn read(
 /// Replaces the pointer, atomically and durably.
 pub(super) fn write(directory: &Path, chain: &ChainId, meta: &SnapshotMeta) -> io::Result<()> {
     let body = serde_json::to_vec(meta)?;
-    let path = directory.join(FILE);
-    let temporary = path.with_extension("making");
-    let file = File::create(&temporary)?;
-    file.write_all_at(&seal(chain, &body), 0)?;
-    file.sync_all()?;
-    fs::rename(temporary, path)?;
-    sync_directory(directory)
+    let sealed = seal(chain, &body);
+    files::replace(&directory.join(FILE), FileKind::State, |file| file.write_all(&sealed))
 }

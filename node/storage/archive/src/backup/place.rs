@@ -16,11 +16,11 @@ use std::{
     time::SystemTime,
 };
 
-use cairn_base::files::sync_directory_of;
+use cairn_base::files::{Draft, sync_directory_of};
 use object_store::UpdateVersion;
 use parking_lot::Mutex;
 
-use self::{bucket::Bucket, directory::Draft, refusal::reason};
+use self::{bucket::Bucket, refusal::reason};
 use super::{MANIFEST, Notice};
 use crate::{
     Error,
@@ -177,7 +177,7 @@ impl Place {
     pub(super) fn put(&self, file: &str, content: &[u8]) -> Result<(), Error> {
         self.count(content.len());
         match &self.location {
-            Location::Directory(directory) => Draft::write(directory.join(file), content)
+            Location::Directory(directory) => directory::draft(&directory.join(file), content)
                 .and_then(Draft::publish)
                 .map_err(|it| self.unwritable(file, it)),
             Location::Bucket(bucket) => {
@@ -198,8 +198,8 @@ impl Place {
         match &self.location {
             Location::Directory(directory) => {
                 let expected = expected.map(|it| &*it.content);
-                let is_written = Draft::write(directory.join(file), &content)
-                    .and_then(|draft| draft.publish_if(expected, directory, notify));
+                let is_written = directory::draft(&directory.join(file), &content)
+                    .and_then(|draft| directory::publish_if(draft, expected, directory, notify));
                 let is_written = is_written.map_err(|error| self.unwritable(file, error))?;
                 Ok(is_written.then_some(FileVersion::new(content, None)))
             }

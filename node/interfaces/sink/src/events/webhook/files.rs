@@ -3,13 +3,12 @@
 use std::{
     fs::{self, File, TryLockError},
     io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
     path::Path,
 };
 
 use cairn_base::{
     exit::{ExitCode, Failure},
-    files::{in_file, is_full, sync_directory_of},
+    files::{self, FileKind, in_file, is_full},
 };
 use cairn_feed::SinkError;
 use tokio::task::spawn_blocking;
@@ -39,13 +38,7 @@ pub(super) fn lock(path: &Path) -> Result<File, SinkError> {
 /// Replaces a file atomically and durably. Only its owner can read it.
 pub(super) async fn replace(path: &Path, content: String) -> Result<(), SinkError> {
     off_runtime(path, move |path| {
-        let new = path.with_extension("new");
-        let mut file =
-            File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-        file.write_all(content.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(new, path)?;
-        sync_directory_of(path)
+        files::replace(path, FileKind::Secret, |file| file.write_all(content.as_bytes()))
     })
     .await
 }

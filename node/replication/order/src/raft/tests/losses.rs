@@ -12,8 +12,8 @@ fn copy(from: &Path, to: &Path) {
         let to = to.join(path.file_name().unwrap());
         if path.is_dir() {
             copy(&path, &to);
-        } else if path.extension() != Some("making".as_ref()) {
-            // A running member renames an incomplete spare segment at any time.
+        } else if path.extension().is_none_or(|ending| ending != "making" && ending != "new") {
+            // A running member renames an incomplete spare segment or pointer at any time.
             fs::copy(&path, to).unwrap();
         }
     }

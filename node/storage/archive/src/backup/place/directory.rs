@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::{clock, files::sync_directory_of};
+use cairn_base::files::{Draft, FileKind};
 use rustix::io::Errno;
 
 use crate::backup::Notice;
@@ -46,52 +46,28 @@ pub(super) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> 
     }
 }
 
-/// A synced file under a temporary name. It is removed when dropped, unless it was published.
-pub(super) struct Draft {
-    path: PathBuf,
-    target: PathBuf,
+/// Writes the draft of a file, and makes its folder. Several validators may write the same file at once.
+pub(super) fn draft(target: &Path, content: &[u8]) -> io::Result<Draft> {
+    target.parent().map_or(Ok(()), fs::create_dir_all)?;
+    Draft::write(target, FileKind::Shared, |file| file.write_all(content))
 }
 
-impl Draft {
-    pub(super) fn write(target: PathBuf, content: &[u8]) -> io::Result<Self> {
-        target.parent().map_or(Ok(()), fs::create_dir_all)?;
-        // Several validators may write at once, and in containers they have the same process id.
-        let ending = format!("{}.part", hex::encode(clock::random::<8>()));
-        let draft = Self { path: target.with_added_extension(ending), target };
-        let mut file = File::create(&draft.path)?;
-        file.write_all(content)?;
-        file.sync_all()?;
-        Ok(draft)
+/// Returns whether the target of a draft was as expected, and is written. Writers lock a file in `directory`.
+pub(super) fn publish_if(
+    draft: Draft,
+    expected: Option<&[u8]>,
+    directory: &Path,
+    notify: impl Fn(Notice<'_>),
+) -> io::Result<bool> {
+    let path = directory.join(LOCK);
+    let lock = WriteLock::take(path.clone())?;
+    if lock.is_none() {
+        notify(Notice::NoLocks(&path));
     }
-
-    /// Returns whether the target was as expected, and is written. Writers lock a file in `directory`.
-    pub(super) fn publish_if(
-        self,
-        expected: Option<&[u8]>,
-        directory: &Path,
-        notify: impl Fn(Notice<'_>),
-    ) -> io::Result<bool> {
-        let path = directory.join(LOCK);
-        let lock = WriteLock::take(path.clone())?;
-        if lock.is_none() {
-            notify(Notice::NoLocks(&path));
-        }
-        if unless_missing(fs::read(&self.target))?.as_deref() != expected {
-            return Ok(false);
-        }
-        self.publish().map(|()| true)
+    if unless_missing(fs::read(draft.target()))?.as_deref() != expected {
+        return Ok(false);
     }
-
-    pub(super) fn publish(self) -> io::Result<()> {
-        fs::rename(&self.path, &self.target)?;
-        sync_directory_of(&self.target)
-    }
-}
-
-impl Drop for Draft {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.path);
-    }
+    draft.publish().map(|()| true)
 }
 
 /// Excludes other writers until it is dropped, or the process ends. NFS locks files, and no directories.
