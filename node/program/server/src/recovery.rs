@@ -176,7 +176,8 @@ impl ChainRecovery {
 
     /// Whether a recovery would abandon decided blocks in the backup.
     fn conflicts_with_backup(&self) -> bool {
-        Attention::of_not_voting(self.status.borrow().not_voting_because.as_deref()).is_some()
+        Attention::of_not_voting(self.status.borrow().not_voting_because.as_deref(), false)
+            .is_some()
     }
 
     fn register(&self, key: &PublicKey) -> Result<Option<Vec<u8>>, SignerError> {
