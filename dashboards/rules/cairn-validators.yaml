@@ -277,6 +277,26 @@ groups:
       summary: "The clock of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is off by {{ $value | humanizeDuration }}"
       description: "That is the difference to the median of the clocks of its peers; a negative one means that this clock is behind. The times of the blocks that it proposes are wrong, and others may reject its proposals."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnClockOff.md"
+  - alert: CairnClockJumped
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_clock_jump_seconds) > 0
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The clock of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has jumped ahead by {{ $value | humanizeDuration }}"
+      description: "The node keeps its earlier time. Correct the clock before the node restarts, because a start takes the new time for good. If the new time is right, restart the node."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnClockJumped.md"
+  - alert: CairnLedgerTimeAhead
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_ledger_ahead_seconds) > 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The last block of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is dated {{ $value | humanizeDuration }} ahead"
+      description: "Either this clock is behind, or blocks were dated by wrong clocks. Deadlines before the time of that block have passed. Keep the ledger and count deadlines from its time, because a restore loses the later blocks."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnLedgerTimeAhead.md"
   - alert: CairnLogRecovered
     expr: |-
       sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (increase(cairn_log_recoveries_total[1h])) > 0

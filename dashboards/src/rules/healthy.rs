@@ -35,6 +35,8 @@ const ALWAYS: &[Values] = &[
             "cairn_search_off",
             "cairn_reads_only",
             "cairn_clock_offset_seconds",
+            "cairn_clock_jump_seconds",
+            "cairn_ledger_ahead_seconds",
         ],
     ),
 ];

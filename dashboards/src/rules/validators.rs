@@ -56,6 +56,8 @@ pub(super) const ALERTS: &[Alert] = &[
     PENDING_FULL,
     DUPLICATE_VALIDATOR,
     CLOCK_OFF,
+    CLOCK_JUMPED,
+    LEDGER_TIME_AHEAD,
     LOG_RECOVERED,
 ];
 
@@ -380,6 +382,45 @@ const CLOCK_OFF: Alert = Alert {
             .silent_at("10m"),
         AlertTest::new("within a second")
             .series(&[("cairn_clock_offset_seconds{alice}", "0.8+0x20")])
+            .silent_at("10m"),
+    ],
+};
+
+const CLOCK_JUMPED: Alert = Alert {
+    name: "CairnClockJumped",
+    severity: Severity::Warning,
+    hold: "1m",
+    expression: "max by (VALIDATOR) (cairn_clock_jump_seconds{SCOPE}) > 0",
+    cluster_expression: None,
+    summary: "The clock of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has jumped ahead by {{ $value | humanizeDuration }}",
+    description: "The node keeps its earlier time. Correct the clock before the node restarts, because a start takes the new time for good. If the new time is right, restart the node.",
+    tests: &[
+        AlertTest::new("two hours ahead")
+            .series(&[
+                ("cairn_clock_jump_seconds{alice}", "0 7200+0x20"),
+                ("cairn_clock_jump_seconds{bob}", "0+0x20"),
+            ])
+            .fires_at("5m", &[alice("2h 0m 0s")]),
+        AlertTest::new("a jump that was corrected")
+            .series(&[("cairn_clock_jump_seconds{alice}", "0 7200 0+0x20")])
+            .silent_at("5m"),
+    ],
+};
+
+const LEDGER_TIME_AHEAD: Alert = Alert {
+    name: "CairnLedgerTimeAhead",
+    severity: Severity::Warning,
+    hold: "5m",
+    expression: "max by (VALIDATOR) (cairn_ledger_ahead_seconds{SCOPE}) > 0",
+    cluster_expression: None,
+    summary: "The last block of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is dated {{ $value | humanizeDuration }} ahead",
+    description: "Either this clock is behind, or blocks were dated by wrong clocks. Deadlines before the time of that block have passed. Keep the ledger and count deadlines from its time, because a restore loses the later blocks.",
+    tests: &[
+        AlertTest::new("two hours ahead")
+            .series(&[("cairn_ledger_ahead_seconds{alice}", "7200+0x20")])
+            .fires_at("10m", &[alice("2h 0m 0s")]),
+        AlertTest::new("the clock has caught up")
+            .series(&[("cairn_ledger_ahead_seconds{alice}", "180 120 0+0x20")])
             .silent_at("10m"),
     ],
 };

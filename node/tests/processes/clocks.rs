@@ -66,6 +66,12 @@ fn clocks_that_were_ahead_and_are_corrected_stop_nothing() {
     let mut federation = Federation::found("clocks-corrected", 4);
     let clocks = Clocks::start(&mut federation);
     clocks.set(&[HOUR_MS; 4]);
+    // Only a start takes the time after a jump.
+    for node in &mut federation.nodes {
+        node.stop();
+        clocks.start_node(node);
+        node.serves();
+    }
     let mut acknowledged: Vec<_> = federation.nodes.iter().map(Node::commits).collect();
     // The validators learn the clocks of the others within seconds.
     until("blocks are an hour ahead", || {
@@ -93,9 +99,9 @@ fn wrong_clocks_never_stop_the_chain() {
         ([0, 0, h, h],    true,  "half of them ahead"),
         ([-h, -h, 0, 0],  false, "half of them behind"),
         ([-h, -h, -h, 0], false, "all but one behind"),
-        ([h, h, 0, h],    false, "all but one ahead"),
-        ([h, h, h, h],    false, "all ahead"),
-        ([0, 0, 0, 0],    false, "corrected, with an hour of blocks ahead"),
+        ([h, h, 0, h],    true,  "all but one ahead"),
+        ([h, h, h, h],    true,  "all ahead"),
+        ([0, 0, 0, 0],    true,  "corrected"),
         ([-h, h, 0, -h],  false, "each another"),
     ];
     for (offsets, is_right, which) in table {
@@ -129,12 +135,12 @@ fn wrong_clocks_never_stop_the_chain() {
     federation.nothing_alarming();
 }
 
-/// Whether a node reports its own difference to the median of its peers.
+/// Whether a node reports its own difference to the median of its peers, which leave out a jump forward.
 fn reports_offset(node: &Node, own: i64, all: &[i64; 4]) -> bool {
     let mut others = all.to_vec();
     others.remove(others.iter().position(|offset| *offset == own).unwrap());
     others.sort_unstable();
-    let expected = own - others[1];
+    let expected = own - others[1].min(0);
     let says = node.status().and_then(|status| status["clock_offset_ms"].as_i64());
     says.is_some_and(|says| (says - expected).abs() < 1000)
 }

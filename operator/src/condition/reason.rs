@@ -169,6 +169,10 @@ reasons! {
     UnprovenMarks,
     /// The validators order through different logs.
     SeveralLogs,
+    /// The clock of a node's machine has jumped ahead.
+    ClockJumped,
+    /// The time of the last block is ahead of the clocks.
+    LedgerTimeAhead,
 
     // The quorum, and trust in the federation.
 

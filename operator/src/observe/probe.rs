@@ -191,10 +191,10 @@ fn merge(status: JsonObject, identity: JsonObject) -> ProbeResult {
     // `/identity` has this field beside those of `NodeIdentity`, which is released and can get no new field.
     let newest_protocol = identity.get("newest_protocol").and_then(Value::as_u64);
     let newest_protocol = newest_protocol.and_then(|number| u16::try_from(number).ok());
-    Ok(NodeReport {
-        newest_protocol,
-        ..NodeReport::from_responses(parse(status)?, &parse(identity)?)
-    })
+    let clock: cairn_api_types::ClockStatus = parse(status.clone())?;
+    let mut report = NodeReport::from_responses(parse(status)?, &parse(identity)?);
+    report.attention.extend(clock.needs_attention());
+    Ok(NodeReport { newest_protocol, ..report })
 }
 
 fn parse<T: DeserializeOwned>(response: JsonObject) -> Result<T, ProbeError> {

@@ -87,6 +87,8 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::HistoryAtRisk,         "bring back the backup or the validators that had the blocks. For an observer that lacks blocks: set spec.observers.restore, then delete its claim and its pod"),
     (Reason::UnprovenMarks,         "if a restore has taken back an erasure, erase its transactions again: cairn erase --unproven"),
     (Reason::SeveralLogs,           "all members set spec.order.type to Raft, or all to Direct; each can keep its own TiKV as its store"),
+    (Reason::ClockJumped,           "correct the clock of the pod's machine before the pod restarts; if the new time is right, delete the pod"),
+    (Reason::LedgerTimeAhead,       "correct a clock that is behind; otherwise keep the ledger, and count deadlines from the time of its last block"),
     (Reason::StoreCorrupt,          "a federation of one validator has no peer to fetch blocks from: restore a backup"),
     (Reason::StorageFailed,         "the volume has errors: look at the node and its storage"),
     (Reason::CertificateMissing,    "the message names the Secret that has to exist"),

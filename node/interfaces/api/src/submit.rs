@@ -118,7 +118,7 @@ fn is_excluded(status: &NodeStatus) -> bool {
 fn can_wait_for_group(transaction: &Admitted) -> bool {
     let Some(terms) = transaction.terms() else { return false };
     // The parser requires a deadline of every member.
-    terms.group.is_some() && terms.until.is_some_and(|deadline_ms| clock::unix_ms() < deadline_ms)
+    terms.group.is_some() && terms.until.is_some_and(|deadline_ms| clock::steady_ms() < deadline_ms)
 }
 
 /// Lets the mempool hold a member of a group until it has the other members.

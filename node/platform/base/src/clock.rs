@@ -4,7 +4,25 @@
     reason = "the only module that reads the clock and random bytes"
 )]
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+mod jumps;
+
+use std::{
+    sync::{LazyLock, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+};
+
+use rustix::time::{ClockId, clock_gettime};
+
+use self::jumps::{JumpDetector, Reading};
+
+/// The clock that nobody can set, and that counts sleep.
+#[cfg(any(target_os = "linux", target_os = "android"))]
+const UPTIME: ClockId = ClockId::Boottime;
+#[cfg(not(any(target_os = "linux", target_os = "android")))]
+const UPTIME: ClockId = ClockId::Monotonic;
+
+/// Both clocks are read again if the thread was interrupted for longer between them.
+const READING_MS_MAX: i64 = 100;
 
 /// Unix time in milliseconds, by this machine's clock.
 pub fn unix_ms() -> u64 {
@@ -16,6 +34,48 @@ pub fn unix_ms() -> u64 {
 pub fn unix_ns() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// Unix time in milliseconds, without the jumps forward that this machine's clock has made since the first call. A node
+/// uses it for everything that cannot be undone.
+///
+/// A jump is accepted once it has lasted for its own size, and at least ten minutes. A jump back is followed at once: it
+/// may correct a clock that was ahead at the start, and an early time does less harm than a late one.
+pub fn steady_ms() -> u64 {
+    let mut detector = detector();
+    let reading = read_both();
+    reading.unix_ms.unsigned_abs().saturating_sub(detector.jump_ms(reading))
+}
+
+/// How far this machine's clock is ahead of [`steady_ms`].
+pub fn jump_ms() -> u64 {
+    let mut detector = detector();
+    detector.jump_ms(read_both())
+}
+
+/// Lets [`steady_ms`] follow a jump that [`jump_ms`] has returned, because other clocks confirm it.
+pub fn accept_jump(jump_ms: u64) {
+    detector().accept(jump_ms);
+}
+
+fn detector() -> MutexGuard<'static, JumpDetector> {
+    static DETECTOR: LazyLock<Mutex<JumpDetector>> =
+        LazyLock::new(|| Mutex::new(JumpDetector::new(read_both())));
+    DETECTOR.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn read_both() -> Reading {
+    let read_uptime_ms = || {
+        let time = Duration::try_from(clock_gettime(UPTIME)).unwrap_or_default();
+        i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
+    };
+    loop {
+        let uptime_ms = read_uptime_ms();
+        let unix_ms = i64::try_from(unix_ms()).unwrap_or(i64::MAX);
+        if read_uptime_ms() - uptime_ms <= READING_MS_MAX {
+            return Reading { unix_ms, uptime_ms };
+        }
+    }
 }
 
 /// A running stopwatch.

@@ -120,6 +120,12 @@ cairn_metrics::metrics! {
     duplicate_identity: Gauge = gauge("cairn_duplicate_identity", "boolean");
     /// Offset of this validator's clock from the median of its peers; positive if it is ahead.
     clock_offset: Real = real("cairn_clock_offset_seconds", "seconds");
+    /// How far this machine's clock has jumped ahead of the time that the node keeps, else 0.
+    clock_jump: Gauge = gauge("cairn_clock_jump_seconds", "seconds");
+    /// How far the time of the last block is ahead of the clock; 0 up to a minute.
+    ledger_ahead: Gauge = gauge("cairn_ledger_ahead_seconds", "seconds");
+    /// For how much longer erasure and pruning by time ignore a gap in this node's time, such as a long stop.
+    expiry_wait: Gauge = gauge("cairn_expiry_wait_seconds", "seconds");
 
     // The ordered log
     /// 1 when this validator has no log (`order = "direct"`), else 0.

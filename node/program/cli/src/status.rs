@@ -1,6 +1,6 @@
 //! `cairn status`: shows height and readiness of validators.
 
-use cairn_api_types::{NodeStatus, SinkStatus, Status, attention::Attention};
+use cairn_api_types::{ClockStatus, NodeStatus, SinkStatus, Status, attention::Attention};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_ledger::planted;
 use cairn_tables::json::Json;
@@ -91,7 +91,8 @@ fn needs_attention(status: &Json) -> Vec<Attention> {
     let text = status.to_string();
     let of_api = serde_json::from_str(&text).map(|it: Status| it.needs_attention());
     let of_admin_port = |_| serde_json::from_str(&text).map(|it: NodeStatus| it.needs_attention());
-    of_api.or_else(of_admin_port).unwrap_or_default()
+    let clock: ClockStatus = serde_json::from_str(&text).unwrap_or_default();
+    [of_api.or_else(of_admin_port).unwrap_or_default(), clock.needs_attention()].concat()
 }
 
 /// Whether a validator is ready although it is alone and does not vote, as after the restore of a chain's only one.
@@ -191,6 +192,10 @@ fn cells(status: &Json) -> Vec<String> {
     for field in ["no_election_because", "observers_problem", "links_problem"] {
         cells.extend(status[field].as_str().map(|why| format!("(a change waits: {why})")));
     }
+    cells.extend(status["expiry_wait_seconds"].as_u64().map(|seconds| {
+        let minutes = seconds.div_ceil(60);
+        format!("(after a gap in its time, erasure and pruning by time wait for {minutes} min)")
+    }));
     cells.extend(status["erasure"]["problem"].as_str().map(|why| format!("(erasure: {why})")));
     let pruning =
         serde_json::from_str::<cairn_api_types::PruningStatus>(&status["pruning"].to_string());

@@ -131,7 +131,7 @@ fn retry_transient<T>(ask: impl Fn() -> Result<T, SignerError>) -> Result<T, Sig
 }
 
 fn next_expiry() -> u64 {
-    clock::unix_ms() / 1000 + VALID_SECONDS
+    clock::steady_ms() / 1000 + VALID_SECONDS
 }
 
 fn log_signer_state(problem: Option<&SignerError>) {

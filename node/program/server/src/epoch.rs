@@ -92,6 +92,7 @@ pub(crate) struct Node {
     pub(crate) certifier: Arc<Certifier>,
     pub(crate) pruner: Arc<cairn_pruning::Pruner>,
     pub(crate) catching_up: Arc<CatchingUp>,
+    pub(crate) clock: crate::clock::ClockWatch,
     /// The chain of the current epoch. An observer has none.
     pub(crate) chain_handle: parking_lot::Mutex<Option<ChainHandle>>,
     pub(crate) eraser: Arc<cairn_erasure::Eraser>,

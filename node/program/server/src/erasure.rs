@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use cairn_api::NodeStatus;
 use cairn_api_types::erasures::ErasureProgress;
+use cairn_base::clock;
 use cairn_erasure::ErasureHost;
 use cairn_ledger::{
     block::Place,
     erasure::CommittedErasure,
     ids::{Height, TransactionId},
+    planted,
     signature::SigningKey,
 };
 use tokio::sync::watch;
@@ -44,6 +46,10 @@ impl ErasureHost for ErasingNode {
     fn is_current(&self) -> bool {
         let status = self.status.borrow();
         status.ready && status.lag_known
+    }
+
+    fn expiry_ms(&self) -> u64 {
+        if planted!(ErasureFollowsJumps) { clock::unix_ms() } else { self.node.clock.expiry_ms() }
     }
 
     fn rank(&self) -> Option<u16> {

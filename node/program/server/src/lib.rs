@@ -10,6 +10,7 @@
 //! | `governance` | registers a new key, votes in elections, upgrades the protocol |
 //! | `recovery` | continues a chain that cannot decide, and detects an abandoned branch |
 //! | `certified` | collects and gives the signatures of certified reads |
+//! | `clock` | keeps the time by which data expires, and reports a wrong clock |
 //! | `erasure` | connects the eraser with the rest of the node |
 //! | `purge` | removes the copies of erased transactions outside the store |
 //! | `addresses` | follows the file of addresses, and remembers those that peers announce |
@@ -63,6 +64,7 @@ mod addresses;
 mod block_tree;
 mod catching_up;
 mod certified;
+mod clock;
 pub mod config;
 mod delegate;
 mod epoch;

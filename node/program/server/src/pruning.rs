@@ -98,6 +98,7 @@ pub(crate) async fn run(
             let sinks = status.borrow().sinks.clone();
             node.pruner.round(&Facts {
                 history: &history,
+                expiry_ms: node.clock.expiry_ms(),
                 ranges,
                 all_answered,
                 is_observer: node.config.observer.is_some(),

@@ -70,6 +70,7 @@ impl StatusPublisher {
     ) -> AbortHandle {
         let set = Arc::clone(&epoch.history.epoch().set);
         node.metrics.forget_validators();
+        node.clock.compare_with(chain.reports());
         let mut reporter = StatusReporter {
             traffic: Traffic::new(Arc::clone(&set), Arc::clone(&node.metrics)),
             set,

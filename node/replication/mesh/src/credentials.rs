@@ -143,7 +143,7 @@ impl PresentedKey {
         if delegation.delegate != self.key || !delegation.holds(chain) {
             return Err(KeyError::InvalidDelegation);
         }
-        if delegation.expires <= clock::unix_ms() / 1000 {
+        if delegation.expires <= clock::steady_ms() / 1000 {
             return Err(KeyError::ExpiredDelegation);
         }
         Ok(())

@@ -39,6 +39,10 @@ pub enum Cause {
     UnprovenMarks,
     /// The validators order through different logs, because they do not share one TiKV and prefix.
     SeveralLogs,
+    /// The machine's clock has jumped ahead, and the node keeps its earlier time.
+    ClockJumped,
+    /// The time of the last block is ahead of the clock.
+    LedgerTimeAhead,
 }
 
 impl Cause {
@@ -51,6 +55,8 @@ impl Cause {
         Self::SignerFailing,
         Self::UnprovenMarks,
         Self::SeveralLogs,
+        Self::ClockJumped,
+        Self::LedgerTimeAhead,
     ];
 
     /// Its name in JSON, which is also the reason of the operator's condition.
@@ -63,6 +69,8 @@ impl Cause {
             Self::SignerFailing => "SignerFailing",
             Self::UnprovenMarks => "UnprovenMarks",
             Self::SeveralLogs => "SeveralLogs",
+            Self::ClockJumped => "ClockJumped",
+            Self::LedgerTimeAhead => "LedgerTimeAhead",
         }
     }
 
@@ -76,6 +84,8 @@ impl Cause {
             Self::SignerFailing => "CairnSignerFailing",
             Self::UnprovenMarks => "CairnFalseErasure",
             Self::SeveralLogs => "CairnLogBypassed",
+            Self::ClockJumped => "CairnClockJumped",
+            Self::LedgerTimeAhead => "CairnLedgerTimeAhead",
         }
     }
 }
@@ -133,7 +143,7 @@ impl fmt::Display for Attention {
 }
 
 impl NodeStatus {
-    /// What needs a person at this node, the most severe first.
+    /// What needs a person at this node, the most severe first. [`crate::ClockStatus`] has the rest.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
         let mut all =
@@ -195,7 +205,7 @@ mod tests {
     use cairn_ledger::ids::ChainId;
 
     use super::*;
-    use crate::erasures::ErasureProgress;
+    use crate::{ClockStatus, erasures::ErasureProgress};
 
     fn status(link: LinkState, sink: SinkState, reads_only_because: &str) -> NodeStatus {
         let link = LinkStatus {
@@ -229,7 +239,10 @@ mod tests {
         status.protocol = 3;
         assert!(!status.needs_attention().contains(&Attention::unproven_marks()));
         status.protocol = 4;
-        let causes: Vec<_> = status.needs_attention().iter().map(|it| it.cause).collect();
+        let clock =
+            ClockStatus { clock_jump_seconds: 9, ledger_ahead_seconds: 99, expiry_wait_seconds: 0 };
+        let all = [status.needs_attention(), clock.needs_attention()].concat();
+        let causes: Vec<_> = all.iter().map(|attention| attention.cause).collect();
         assert!(causes == Cause::ALL && causes.is_sorted(), "{causes:?}");
         causes.iter().for_each(|it| assert_eq!(serde_json::json!(it), it.name()));
     }

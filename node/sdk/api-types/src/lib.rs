@@ -15,6 +15,7 @@ mod assets;
 pub mod attention;
 mod blocks;
 mod catalog;
+mod clock_status;
 pub mod codes;
 pub mod erasures;
 mod events;
@@ -64,6 +65,8 @@ pub use catalog::{
 };
 #[doc(hidden)]
 pub use catalog::{UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues};
+#[doc(hidden)]
+pub use clock_status::{ClockStatus, WithClock};
 pub use codes::ErrorCode;
 pub use events::{
     BlockEvent, Event, EventId, EventKind, EventTransaction, InvalidEventId, ProgressEvent,

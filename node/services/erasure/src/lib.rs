@@ -83,6 +83,9 @@ pub trait ErasureHost: Send + Sync {
     /// Whether the node has all blocks that its peers have.
     fn is_current(&self) -> bool;
 
+    /// The Unix time in milliseconds with which the periods of retention are compared.
+    fn expiry_ms(&self) -> u64;
+
     /// Its index among the validators, while it can get transactions decided.
     fn rank(&self) -> Option<u16>;
 

@@ -8,7 +8,7 @@ use std::{
 use cairn_api_types::erasures::{
     ErasurePlan, PLAN_TRANSACTIONS_MAX, PlanItem, PlanRequest, PlanState, PlannedErasure,
 };
-use cairn_base::clock::unix_ms;
+use cairn_base::clock::steady_ms;
 use cairn_ledger::{
     block::{Header, Place},
     class::Power,
@@ -225,7 +225,7 @@ impl Planner<'_> {
         registry: &mut Registry<'_>,
     ) -> Result<Result<Ground, String>, StoreError> {
         let view = View::default();
-        let time_ms = self.eraser.query.tip().next_time(unix_ms());
+        let time_ms = self.eraser.query.tip().next_time(steady_ms());
         let Some(class) = registry.erasing_class(&view, target.asset, Ground::Issuer) else {
             return Ok(Err("its asset has no class".to_owned()));
         };

@@ -34,13 +34,18 @@ impl Eraser {
 
     async fn keep_scanning(self: &Arc<Self>, host: &Arc<dyn ErasureHost>) {
         let mut tips = self.store.tips();
-        let mut expire_at_ms = 0;
+        // The time may go back, which ends this pause too.
+        let mut pause_ms = 0..0;
         loop {
             tips.mark_unchanged();
             let has_more = self.round(host, |it, host| it.scan_round(host.is_current())).await;
             let has_expiring = !self.scan.lock().notes.expiring_from.is_empty();
-            if !has_more && has_expiring && unix_ms() >= expire_at_ms {
-                expire_at_ms = self.round(host, |it, host| it.expire(host, unix_ms())).await;
+            if !has_more && has_expiring && !pause_ms.contains(&host.expiry_ms()) {
+                let expire = |eraser: &Self, host: &dyn ErasureHost| {
+                    let now_ms = host.expiry_ms();
+                    now_ms..eraser.expire(host, now_ms)
+                };
+                pause_ms = self.round(host, expire).await;
             }
             let _ = tokio::time::timeout(SCAN_PAUSE, self.end_pause.notified()).await;
             let needs_timer = self.scan.lock().needs_timer();

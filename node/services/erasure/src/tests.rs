@@ -60,6 +60,10 @@ impl ErasureHost for Host {
         Ok(places)
     }
 
+    fn expiry_ms(&self) -> u64 {
+        cairn_base::clock::unix_ms()
+    }
+
     fn effective_purges(&self) -> u64 {
         *self.effective_purges.lock()
     }

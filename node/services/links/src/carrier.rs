@@ -17,7 +17,7 @@ use std::{
 use cairn_api_types::links::{Carried, KnownClasses, NoticeRequest};
 use cairn_base::{
     backoff::Backoff,
-    clock::{Stopwatch, random, unix_ms},
+    clock::{Stopwatch, random, steady_ms},
 };
 use cairn_ledger::{
     ids::{Hash, Height},
@@ -209,7 +209,7 @@ impl Carrier {
 
     /// The selection begins anywhere, so that moves without an answer hold up no others.
     fn own_moves(&self, age_ms: u64) -> Vec<Move> {
-        let (index, start, now_ms) = (self.linker.index.lock(), Hash(random()), unix_ms());
+        let (index, start, now_ms) = (self.linker.index.lock(), Hash(random()), steady_ms());
         let all = index.open.range(start..).chain(index.open.range(..start)).map(|(_, it)| it);
         let due = all.filter(|it| {
             it.record.to == self.duty.link.chain && now_ms.abs_diff(it.time_ms) >= age_ms
@@ -233,7 +233,7 @@ impl Carrier {
         moves: Vec<Move>,
         grace_ms: u64,
     ) -> Result<(), String> {
-        let expired = moves.into_iter().filter(|it| it.until + grace_ms < unix_ms());
+        let expired = moves.into_iter().filter(|it| it.until + grace_ms < steady_ms());
         let notices: Vec<_> = expired.take(NOTICES_MAX).map(Notice::Expired).collect();
         if notices.is_empty() {
             return Ok(());
@@ -336,7 +336,7 @@ impl Carrier {
         let chain = self.duty.link.chain;
         loop {
             sleep(self.duty.interval * (self.rank() + 1)).await;
-            let before_ms = unix_ms().saturating_sub(self.overdue_after_ms());
+            let before_ms = steady_ms().saturating_sub(self.overdue_after_ms());
             let problem = match self.linker.blocking(move |it| it.refund(chain, before_ms)).await {
                 Ok((submitted, left)) => {
                     decided(submitted).await.problem.or((left > 0).then(|| {

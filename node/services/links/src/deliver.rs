@@ -9,7 +9,7 @@ use std::{
 };
 
 use cairn_api_types::links::{Carried, NoticePage};
-use cairn_base::clock::{random, unix_ms};
+use cairn_base::clock::{random, steady_ms};
 use cairn_ledger::{
     class::Class,
     execution::{Candidate, candidates},
@@ -216,7 +216,7 @@ impl Linker {
             return Ok(Default::default());
         }
         let counterpart = self.counterpart(link.chain);
-        let now_ms = unix_ms();
+        let now_ms = steady_ms();
         let mut evidence = evidence.to_vec();
         evidence
             .iter_mut()

@@ -6,7 +6,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use cairn_base::{
     backoff::Backoff,
-    clock::{Stopwatch, unix_ms},
+    clock::{Stopwatch, steady_ms},
 };
 use cairn_ledger::{ids::Height, link::Notice};
 
@@ -37,7 +37,7 @@ impl Restatement {
     /// The others are bounded by the moves under way and the classes.
     fn is_limited(&self) -> bool {
         self.proven_at.is_some()
-            || matches!(&self.notice, Notice::Arrived(it) if it.until < unix_ms())
+            || matches!(&self.notice, Notice::Arrived(it) if it.until < steady_ms())
     }
 }
 

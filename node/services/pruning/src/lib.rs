@@ -17,7 +17,7 @@ use std::{sync::Arc, time::Duration};
 
 use cairn_api_types::{HistoryHolders, PruningStatus};
 use cairn_archive::backup::{describe_damage, unreadable_by};
-use cairn_base::clock::{self, Stopwatch};
+use cairn_base::clock::Stopwatch;
 use cairn_chain::requests::StoredRange;
 use cairn_history::History;
 use cairn_ledger::{
@@ -52,6 +52,8 @@ pub type Hold = (Height, String);
 pub struct Facts<'a> {
     /// Who votes.
     pub history: &'a History,
+    /// The Unix time in milliseconds up to which the age of a block is counted.
+    pub expiry_ms: u64,
     /// The answers that other validators have just given.
     pub ranges: Vec<(Peer, StoredRange)>,
     /// Whether every other validator has answered.
@@ -295,7 +297,7 @@ impl Pruner {
             }
             return Ok(None);
         };
-        let wanted = joined_after.map_or_else(|| self.wanted(retention), Ok)?;
+        let wanted = joined_after.map_or_else(|| self.wanted(retention, facts.expiry_ms), Ok)?;
         let is_careless = planted!(JoiningReliesOnPruners) && joined_after.is_some();
         let droppable = if is_careless { copies.existing().max(droppable) } else { droppable };
         let (backed_up, lag) = copies.in_backup();
@@ -353,7 +355,7 @@ impl Pruner {
     }
 
     /// The last block that is beyond a limit.
-    fn wanted(&self, retention: &Retention) -> Result<Height, StoreError> {
+    fn wanted(&self, retention: &Retention, now_ms: u64) -> Result<Height, StoreError> {
         let most = self.store.tip().height.0.saturating_sub(KEPT_BLOCKS);
         let by_size = retention.bytes.map_or(0, |bytes| self.store.prune_height_for(bytes).0);
         let mut low = by_size.min(most).max(self.store.pruned_to().0);
@@ -363,7 +365,7 @@ impl Pruner {
         {
             let middle = high - (high - low) / 2;
             let time_ms = self.store.header(Height(middle))?.map_or(u64::MAX, |it| it.time_ms);
-            let is_old = Duration::from_millis(clock::unix_ms().saturating_sub(time_ms)) > age;
+            let is_old = Duration::from_millis(now_ms.saturating_sub(time_ms)) > age;
             if is_old { low = middle } else { high = middle - 1 }
         }
         Ok(Height(low))

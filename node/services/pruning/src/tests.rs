@@ -131,6 +131,7 @@ fn a_sink_holds_back_no_block_that_a_joining_node_can_get_from_nobody() {
     let sink = |_: Height| vec![(Height(2), "a sink".to_owned())];
     let facts = Facts {
         history: &history,
+        expiry_ms: u64::MAX,
         ranges: Vec::new(),
         all_answered: true,
         is_observer: false,
@@ -187,6 +188,7 @@ fn an_empty_node_reports_no_lack_of_blocks_that_its_backup_may_have() {
         pruner.backup = Some(BackupWatch::fixed(reading));
         let round = pruner.round(&Facts {
             history: &history,
+            expiry_ms: u64::MAX,
             ranges: vec![(1, range), (2, range), (3, range)],
             all_answered: true,
             is_observer: true,
@@ -208,6 +210,7 @@ fn a_node_that_has_lost_the_ids_of_pruned_blocks_says_so() {
         StoredRange { prunes: false, after: Height(0), last: Height(2), block: BlockId::default() };
     let facts = Facts {
         history: &history,
+        expiry_ms: u64::MAX,
         ranges: vec![(1, range), (2, range), (3, range)],
         all_answered: true,
         is_observer: false,
@@ -250,6 +253,7 @@ fn a_node_without_the_ids_of_pruned_blocks_prunes_nothing_in_protocol_3() {
         let pruner = Pruner::new(store, chain, Some(retention), Arc::new(Metrics::new())).unwrap();
         let round = pruner.round(&Facts {
             history: &history,
+            expiry_ms: u64::MAX,
             ranges: vec![(1, range), (2, range), (3, range)],
             all_answered: true,
             is_observer: false,
@@ -269,6 +273,7 @@ fn only_a_validator_without_peers_names_its_damaged_blocks_until_their_repair() 
         let history = History::founded(&federation.genesis);
         let facts = Facts {
             history: &history,
+            expiry_ms: u64::MAX,
             ranges: Vec::new(),
             all_answered: true,
             is_observer: false,

@@ -115,7 +115,7 @@ impl Query {
         let tip = self.tip();
         let electorate = self.electorate();
         let view = self.store.view(&reads_for(transactions, &electorate))?;
-        let time = Time { reached_ms: tip.time_ms, expected_ms: tip.next_time(clock::unix_ms()) };
+        let time = Time { reached_ms: tip.time_ms, expected_ms: tip.next_time(clock::steady_ms()) };
         let federation = self.history().tip();
         let next = tip.height.next();
         Registry::with(

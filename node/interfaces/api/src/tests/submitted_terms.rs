@@ -350,6 +350,9 @@ impl ErasureHost for OnlyStore {
     fn is_current(&self) -> bool {
         true
     }
+    fn expiry_ms(&self) -> u64 {
+        0
+    }
     fn rank(&self) -> Option<u16> {
         None
     }

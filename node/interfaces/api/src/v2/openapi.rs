@@ -11,11 +11,11 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use cairn_api_types::{
-    Problem, codes,
+    ClockStatus, Problem, codes,
     registers::{AssetState, FrozenParent},
 };
 use serde_json::{Value, json};
-use utoipa::{IntoResponses, OpenApi};
+use utoipa::{IntoResponses, OpenApi, PartialSchema};
 
 use super::{
     accounts, assets, batch, blocks, classes, digests, erasures, federation, feed, idempotency,
@@ -241,6 +241,8 @@ fn describe_added_fields(schemas: &mut Value) {
     let state = schemas["AssetState"]["properties"].clone();
     let mut frozen_by = state["frozen_by"].clone();
     frozen_by["description"] = "The freeze of the asset or of a party that stops the claim".into();
+    let clock = serde_json::to_value(ClockStatus::schema()).expect("it has text keys only");
+    let of_clock = |field| ("Status", field, clock["properties"][field].clone());
     let additions = [
         ("Asset", "state", json!({"$ref": "#/components/schemas/AssetState"})),
         ("Holding", "decimals", state["decimals"].clone()),
@@ -249,6 +251,9 @@ fn describe_added_fields(schemas: &mut Value) {
         ("OpenEscrow", "expires_ms", state["expires_ms"].clone()),
         ("OpenEscrow", "frozen_by", frozen_by),
         ("Output", "decimals", state["decimals"].clone()),
+        of_clock("clock_jump_seconds"),
+        of_clock("ledger_ahead_seconds"),
+        of_clock("expiry_wait_seconds"),
         ("Step", "decimals", state["decimals"].clone()),
         ("Supply", "decimals", state["decimals"].clone()),
     ];

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cairn_api::certified::{Certify, Uncertified};
 use cairn_base::{
     backoff::Backoff,
-    clock::{Stopwatch, unix_ms},
+    clock::{Stopwatch, steady_ms},
 };
 use cairn_ledger::{
     encoding::Reader, ids::Height, receipt::SetChange, validator_set::ValidatorSet,
@@ -136,7 +136,7 @@ impl Attempt<'_> {
 
     /// The confirmations of a quorum, whose blocks are stored here.
     async fn confirmations(&self) -> Result<Confirmations, Uncertified> {
-        let recent_ms = unix_ms().saturating_sub(BACKDATED_MS);
+        let recent_ms = steady_ms().saturating_sub(BACKDATED_MS);
         let mut answers: FuturesUnordered<_> =
             self.validators().map(|it| async move { (it, self.confirmation(it).await) }).collect();
         let mut chosen = Confirmations::new();
@@ -169,7 +169,7 @@ impl Attempt<'_> {
             read.filter(|it| it.is_by(&self.set, validator))
                 .ok_or(CollectError::InvalidConfirmation)?
         };
-        let age_ms = unix_ms().saturating_sub(confirmation.statement.time_ms);
+        let age_ms = steady_ms().saturating_sub(confirmation.statement.time_ms);
         if age_ms > BACKDATED_MS_MAX {
             return Err(CollectError::ClockBehind { seconds: age_ms / 1000 });
         }

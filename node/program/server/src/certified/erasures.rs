@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_api_types::erasures::{ConfirmationRequest, ErasureConfirmation, ErasureValidator};
-use cairn_base::clock::unix_ms;
+use cairn_base::clock::steady_ms;
 use cairn_erasure::Confirmers;
 use cairn_ledger::ids::PublicKey;
 use cairn_mesh::{AskError, Decline, Peer};
@@ -83,7 +83,7 @@ impl ReadSigner {
         request: ConfirmationRequest,
     ) -> Result<Bytes, ReadSignError> {
         let voter = self.voter.read().clone().ok_or(ReadSignError::NoConsensusKey)?;
-        let time_ms = unix_ms();
+        let time_ms = steady_ms();
         let height = self.eraser.carried_out(&request).await.map_err(ReadSignError::NotErased)?;
         let confirmation = request.confirm(height, time_ms, &voter.key);
         Ok(serde_json::to_vec(&confirmation).expect("it has plain fields").into())

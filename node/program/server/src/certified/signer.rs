@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use cairn_api::certified::{ReadResults, Uncertified};
-use cairn_base::clock::unix_ms;
+use cairn_base::clock::steady_ms;
 use cairn_chain::deterministic::ChainStatus;
 use cairn_erasure::Eraser;
 use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, planted, signature::SigningKey};
@@ -117,7 +117,7 @@ impl ReadSigner {
 
     pub(super) fn confirm(&self) -> Result<SignedConfirmation, ReadSignError> {
         // The clock is read first, so that a pause of this task cannot make the statement false.
-        let time_ms = unix_ms();
+        let time_ms = steady_ms();
         let (voter, height) = self.voting()?;
         let statement = Confirmation { height: height.max(self.query.height()).0, time_ms };
         let signature = voter.key.sign(&statement.sign_bytes(&self.query.genesis().chain().0));

@@ -31,6 +31,7 @@ use crate::{
     LOG_TARGET,
     catching_up::CatchingUp,
     certified::Certifier,
+    clock::{ClockWatch, keep_watching},
     config::Config,
     delegate::Delegator,
     epoch::{Node, signing::Signing},
@@ -99,6 +100,7 @@ impl Running {
             linker,
             pruner,
             catching_up: Arc::new(CatchingUp::open(&config.data)),
+            clock: block_in_place(|| ClockWatch::open(&config.data, &store.tip())),
             config,
             genesis,
             member_key,
@@ -208,6 +210,7 @@ fn start_services(
     }
     tasks.push(tokio::spawn(keep_refilling(Arc::clone(node), stop.clone())));
     tasks.push(tokio::spawn(crate::block_tree::maintain(Arc::clone(node), stop.clone())));
+    tasks.push(tokio::spawn(keep_watching(Arc::clone(node), status.subscribe(), stop.clone())));
     let purger = Purger::new(Arc::clone(node), Arc::clone(search), api.streams());
     let host = ErasingNode { node: Arc::clone(node), purger, status: status.clone() };
     tasks.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));

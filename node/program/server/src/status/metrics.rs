@@ -72,7 +72,7 @@ impl StatusReporter {
         } else {
             value_of(chain.ordered_batches)
         });
-        if let Some(offset) = self.reports.clock_offset() {
+        if let Some(offset) = self.clock_offset() {
             #[expect(clippy::cast_precision_loss, reason = "2^53 ms are 285,000 years")]
             metrics.clock_offset.set(offset.ms as f64 / 1000.0);
         }

@@ -4,11 +4,12 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use cairn_api::{MemberEntry, NodeStatus, OpenElection, Phase};
 use cairn_api_types::attention::{DISK_FULL, SEVERAL_LOGS};
-use cairn_base::clock::Stopwatch;
+use cairn_base::clock::{self, Stopwatch};
 use cairn_chain::{
     deterministic::{ChainStatus, PathKind, PeerReports},
     role::Role,
 };
+use cairn_consensus::reports::ClockOffset;
 use cairn_history::History;
 use cairn_keys::member::Signer;
 use cairn_ledger::{
@@ -124,7 +125,7 @@ impl StatusReporter {
         loop {
             let current = self.compute_status(&chain.borrow_and_update());
             let have_peers_had_time = self.epoch_age.elapsed() > PEERS_WITHIN;
-            transitions.log_changes(&current, self.reports.clock_offset(), have_peers_had_time);
+            transitions.log_changes(&current, self.clock_offset(), have_peers_had_time);
             self.update_metrics(&current);
             last_leader = self.update_leader_metrics(last_leader);
             status.send_if_modified(|published| {
@@ -253,7 +254,7 @@ impl StatusReporter {
             passed_over_proposers: self.names(&chain.passed_over),
             deposed_leaders: self.names(&self.order.deposed()),
             order: self.describe_order(),
-            clock_offset_ms: self.reports.clock_offset().map(|offset| offset.ms),
+            clock_offset_ms: self.clock_offset().map(|offset| offset.ms),
             certificate_expiry: self.metrics.tls_certificate_expiry.get(),
             rejected_files: cairn_api::rejected_files(),
             signer_problem: self
@@ -269,6 +270,12 @@ impl StatusReporter {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             ..NodeStatus::default()
         }
+    }
+
+    /// The offset of this machine's clock, with the jump that the chain leaves out.
+    pub(super) fn clock_offset(&self) -> Option<ClockOffset> {
+        let offset = self.reports.clock_offset()?;
+        Some(ClockOffset { ms: offset.ms.saturating_add_unsigned(clock::jump_ms()), ..offset })
     }
 
     fn describe_order(&self) -> String {

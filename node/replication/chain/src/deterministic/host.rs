@@ -21,7 +21,7 @@ pub trait Clock: std::fmt::Debug + Send + Sync {
     /// The time of a monotonic clock.
     fn now(&self) -> Duration;
 
-    /// Unix time in milliseconds. It may jump.
+    /// Unix time in milliseconds. It may jump, though a process leaves out a sudden jump forward.
     fn unix_ms(&self) -> u64;
 }
 

@@ -55,7 +55,7 @@ impl PeerReports {
     }
 
     /// The time for a new block, in Unix milliseconds.
-    pub(super) fn block_time(&self) -> u64 {
+    pub fn block_time(&self) -> u64 {
         self.peers.lock().clocks().block_time(self.clock.unix_ms(), self.clock.now())
     }
 
@@ -69,7 +69,7 @@ impl PeerReports {
         self.peers.lock().round_trips().clone()
     }
 
-    /// The offset of this machine's clock; `None` while no other clock is known.
+    /// The offset of the chain's clock; `None` while no other clock is known.
     pub fn clock_offset(&self) -> Option<ClockOffset> {
         self.peers.lock().clocks().offset(self.clock.unix_ms(), self.clock.now())
     }

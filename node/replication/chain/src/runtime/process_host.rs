@@ -20,6 +20,7 @@ use cairn_ledger::{
     block::{Body, Header, Tip},
     federation::FederationTip,
     ids::{BlockId, Height, Position},
+    planted,
     validator_set::ValidatorSet,
 };
 use cairn_mempool::Mempool;
@@ -52,7 +53,7 @@ impl Clock for SystemClock {
     }
 
     fn unix_ms(&self) -> u64 {
-        clock::unix_ms()
+        if planted!(BlockTimeFollowsJumps) { clock::unix_ms() } else { clock::steady_ms() }
     }
 }
 

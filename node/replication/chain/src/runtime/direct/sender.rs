@@ -54,7 +54,7 @@ impl BatchSender {
         let limits = Limits::for_set(&self.set);
         // The numbers begin at the clock's time in microseconds, so that the batches of an earlier process have lower
         // ones.
-        for sequence in clock::unix_ms().saturating_mul(1000).. {
+        for sequence in clock::steady_ms().saturating_mul(1000).. {
             self.undecided.wait_until(|state| state.has_room(&limits)).await;
             let outgoing = tokio::select! {
                 outgoing = self.mempool.next_batch(limits.transactions(), limits.batch) => {
