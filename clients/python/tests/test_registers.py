@@ -375,6 +375,21 @@ def test_a_record_frees_its_unique_values(client: Client) -> None:
     client.create(Create(first.data, class_="car"), alice)
 
 
+def test_deadlines_count_from_a_ledger_that_is_ahead_of_the_clock(
+    client: Client, url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    counters, money = [note(client, n=0) for _ in range(2)], euros(client, 1)
+    yesterday = datetime.now().timestamp() - 86_400
+    monkeypatch.setattr("time.time", lambda: yesterday)
+    late = patient([url])
+    late.transact(lambda records: [records.set(id, {"n": 1}) for id in counters], alice)
+    assert [late.record(id)["data"] for id in counters] == [{"n": 1}] * 2
+    with pytest.raises(PaymentError, match="the ledger's time is ahead"):
+        late.transfer(Transfer(money, escrow=Escrow(bob.public, 1, int(yesterday + 60) * 1000)), alice)
+    hold = Transfer(money, escrow=Escrow(bob.public, 1, late.ledger_time_ms() + 3_600_000))
+    late.claim(late.transfer(hold, alice).id, bob)
+
+
 @pytest.mark.parametrize("count", [1, 2])
 def test_eight_threads_that_each_add_one_end_at_eight(client: Client, count: int) -> None:
     counters = [note(client, n=0) for _ in range(count)]

@@ -38,6 +38,8 @@ interface State {
   chain?: string
   /** A chain never returns to an earlier protocol. */
   protocol?: number
+  /** The time of the last block in a status, when that was read, and as much of it as a second validator confirms. */
+  blockTime?: { claimedMs: number; readAt: number; confirmedMs?: number }
   /** Gives a client of one validator whose reads are proven. A `Client` sets it, so that `Reads` needs no verifier. */
   provenAt?: (http: Http, url: string, chain: string) => Promise<Http>
   /** Answers in place of the validators. */

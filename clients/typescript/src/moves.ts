@@ -60,7 +60,7 @@ export async function lock(
   keys: PublicKey[],
   pay: (transfer: Transfer, term: MoveTerm) => Promise<Sent>,
 ): Promise<Moved> {
-  const { toLedger, until = Date.now() + DEADLINE_MS, timeoutMs: _, ...transfer } = checkedMove(move)
+  const { toLedger, until, timeoutMs: _, ...transfer } = checkedMove(move)
   await client.chainForTerms()
   // One validator alone could send the shares to another linked ledger.
   const read = async (at: Reads) => (await link(at, toLedger)).link
@@ -68,7 +68,7 @@ export async function lock(
   const term = {
     to: chain,
     output: 0,
-    until: deadlineMs(until),
+    until: until === undefined ? (await client.ledgerTimeMs()) + DEADLINE_MS : deadlineMs(until),
     refund: together(keys),
     ...(await originOf(client, move.asset, chain, keys)),
   }

@@ -61,6 +61,8 @@ export class Payment {
   readonly #terms: Terms = {}
   /** `undefined` for everything. */
   readonly amount?: bigint
+  /** The ledger's time if the transfer has an escrow. */
+  #ledgerMs = 0
   #room?: number
 
   private constructor(
@@ -108,6 +110,7 @@ export class Payment {
       salt: how.salt,
     })
     payment.#metadata = metadata
+    if (transfer.escrow) payment.#ledgerMs = await client.ledgerTimeMs()
     payment.protection = await Protection.of(
       client,
       { asset: { id: transfer.asset }, metadata },
@@ -208,7 +211,7 @@ export class Payment {
   /** Its transaction in clear, whose last outputs are this change. */
   spending(spent: Made[], change: Share[]): Prepared {
     const { asset, escrow } = this.transfer
-    if (escrow) checkFuture(escrow.until)
+    if (escrow) checkFuture(escrow.until, this.#ledgerMs)
     const shares = [...this.#sharesFor(sum(spent)), ...change]
     return Prepared.transfer(asset, spent, { shares, metadata: this.#metadata })
   }
@@ -283,10 +286,12 @@ export function tooMany({ length }: Unspent[]): PaymentError {
   })
 }
 
-export function checkFuture(deadline: Deadline): void {
-  const until = deadlineMs(deadline)
-  if (until > Date.now()) return
-  throw new PaymentError(`the deadline has passed: ${until} ms since 1970`, { code: 'DEADLINE_PASSED' })
+/** Throws unless a deadline is after the clock, and after a result of `ledgerTimeMs`. */
+export function checkFuture(deadline: Deadline, ledgerMs = 0): void {
+  const [until, now] = [deadlineMs(deadline), Date.now()]
+  if (until > Math.max(now, ledgerMs)) return
+  const cause = until > now ? `, because the ledger's time is ahead of the clock, at ${ledgerMs}` : ''
+  throw new PaymentError(`the deadline has passed: ${until} ms since 1970${cause}`, { code: 'DEADLINE_PASSED' })
 }
 
 async function read(

@@ -25,6 +25,10 @@ import { type Terms, voucherId } from './terms.js'
 import type { OutputReference, Unspent } from './transaction.js'
 import { HEDGE_AFTER_MS, within } from './waiting.js'
 
+const BLOCK_TIME_KEPT_MS = 60_000
+/** So far ahead of its voters' clocks may any block be. */
+const DRIFT_MS = 10_000
+
 /** A revision of a record. Its data is `null` if it deletes the record, or is erased. */
 export type Revision<T = Record<string, unknown>> = Omit<Api['Record'], 'data'> & { data: T | null }
 
@@ -217,7 +221,8 @@ export class Reads {
 
   async #readChain(): Promise<string> {
     if (this.http.state.chain) return this.http.state.chain
-    const { protocol, chain_id } = await statusFor(this, 3)
+    const { protocol, chain_id, time_ms } = await statusFor(this, 3)
+    this.#noteBlockTime(time_ms)
     if (!(protocol >= 3))
       throw new PaymentError(`the chain has protocol ${protocol}: upgrade it to 3`, { code: 'PROTOCOL' })
     const { shard } = this.http.state
@@ -229,6 +234,28 @@ export class Reads {
     this.http.state.chain = chain_id
     this.http.state.protocol = Math.max(this.http.state.protocol ?? 0, protocol)
     return chain_id
+  }
+
+  /** The time from which to count a deadline: the clock, or the time of the last block if that is later. */
+  async ledgerTimeMs(): Promise<number> {
+    let time = this.http.state.blockTime
+    if (!time || performance.now() - time.readAt > BLOCK_TIME_KEPT_MS) {
+      time = this.#noteBlockTime((await sharedRead(this.http, 'time', (http) => new Reads(http).status())).time_ms)
+    }
+    const others = this.http.others(this.http.url)
+    if (time.claimedMs <= Date.now() + DRIFT_MS || others.length === 0) return Math.max(Date.now(), time.claimedMs)
+    // One validator alone could lock an escrow for years.
+    for (const url of others) {
+      if (time.confirmedMs !== undefined) break
+      const second = await new Reads(this.http.alone(url, 0)).status().catch(() => undefined)
+      if (second) time.confirmedMs = Math.min(time.claimedMs, asTime(second.time_ms))
+    }
+    return Math.max(Date.now(), time.confirmedMs ?? 0)
+  }
+
+  #noteBlockTime(ms: number): NonNullable<Http['state']['blockTime']> {
+    this.http.state.blockTime = { claimedMs: asTime(ms), readAt: performance.now() }
+    return this.http.state.blockTime
   }
 
   /** Whether the chain has protocol 4, and so the rules of registers. */
@@ -272,6 +299,10 @@ async function statusFor(client: Reads, protocol: number): Promise<Api['Status']
   if (!lags || first.protocol >= protocol) return first
   // An old program rejects the parameter.
   return client.status({ current: true }).catch((it) => (it instanceof Rejected ? first : Promise.reject(it)))
+}
+
+function asTime(ms: number): number {
+  return Number.isSafeInteger(ms) ? ms : 0
 }
 
 export function noRecord(asset: string): PaymentError {

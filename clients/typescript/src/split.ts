@@ -48,7 +48,7 @@ export async function split(client: Client, described: Split, signers: [Signer, 
   const send = async () => {
     const made = await Promise.all(creations.map((it) => it.protection.apply(it.clear)))
     const members = [await prepareMember(client, parent, owners), ...made]
-    const group = await client.bind(members, Date.now() + DEADLINE_MS)
+    const group = await client.bind(members, (await client.ledgerTimeMs()) + DEADLINE_MS)
     return client.sendGroup((await group.sign(...new Set([...signers, issuer]))).signed())
   }
   return (await earlier()) ?? send().catch((error) => earlierDespite(error, earlier()))

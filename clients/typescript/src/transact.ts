@@ -132,7 +132,8 @@ class Attempt implements RecordTransaction {
       if (!clear.terms.register?.records) throw new TypeError('insert takes a creation in a class of records')
       members.push(await protection.apply(clear))
     }
-    const whole = members.length > 1 ? await client.bind(members, Date.now() + GROUP_WITHIN_MS) : members[0]
+    const whole =
+      members.length > 1 ? await client.bind(members, (await client.ledgerTimeMs()) + GROUP_WITHIN_MS) : members[0]
     await whole?.sign(...signers)
     this.#checkComplete()
     if (!whole) return []

@@ -243,6 +243,7 @@ export class Wallet {
           from,
         ]),
       )
+    checkFuture(swap.until, await this.client.ledgerTimeMs())
     await this.client.currentHeight()
     const members = [...legs(swap.gives, this.publicKey, swap.with), ...legs(swap.gets, swap.with, this.publicKey)]
     const group = await this.client.bind(
@@ -258,13 +259,14 @@ export class Wallet {
     checkSide(expected)
     const group = new Group(typeof offer === 'string' ? offer : offer.toText())
     await checkSwap(this.client, group, this.publicKey, expected)
-    if (group.until <= Date.now()) {
+    const ledgerMs = await this.client.ledgerTimeMs()
+    if (group.until <= ledgerMs) {
       // A block that is dated back could still commit an expired offer, so it gets no new signature.
       await this.client.currentHeight()
       const steps = await this.client.transactions({ group: group.hash }).toArray()
       const members = await Promise.all(steps.map((it) => this.client.transaction(it.id)))
       if (members[0]?.terms.group?.hash === group.hash) return this.client.sendGroup(members)
-      checkFuture(group.until)
+      checkFuture(group.until, ledgerMs)
     }
     return this.client.sendGroup((await group.sign(this.#signers[0])).signed())
   }

@@ -199,6 +199,24 @@ test('an update takes three requests, and four if it changes a unique value or a
   await update(others, 2, { vin: 'A' })
 })
 
+test('deadlines count from a ledger that is ahead of the clock', async (context) => {
+  const { key, create } = await register({ records: true })
+  const counters = [await create({ n: 0 }), await create({ n: 0 })]
+  const yesterday = Date.now() - 86_400_000
+  context.mock.method(Date, 'now', () => yesterday)
+  const [wallet, receiver] = [new Wallet(new Client(url, { retries: 100 }), key), newWallet()]
+  await wallet.transact(async (records) => {
+    for (const id of counters) records.set(id, { n: (await records.get(id)).data.n + 1 })
+  })
+  assert.deepEqual((await wallet.client.record(counters[1])).data, { n: 1 })
+  const { id: asset } = await wallet.create({ data: { name: 'deposit' } })
+  const hold = (until) => wallet.transfer({ asset, escrow: { receiver: receiver.publicKey, amount: 1n, until } })
+  await assert.rejects(hold(yesterday + 60_000), { code: 'DEADLINE_PASSED' })
+  const { id } = await hold((await wallet.client.ledgerTimeMs()) + 3_600_000)
+  await client.currentHeight()
+  await receiver.claim(id)
+})
+
 test('a transaction reads its own changes', async () => {
   const { wallet, create } = await register({ records: true })
   const id = await create({ n: 1 })

@@ -40,6 +40,7 @@ class Client(Transport):
 
     current_height = blocking(Session.current_height)
     chain_for_terms = blocking(Session.chain_for_terms)
+    ledger_time_ms = blocking(Session.ledger_time_ms)
     send = blocking(sending.send)
     send_group = blocking(sending.send_group)
     send_all = blocking(batches.send_all)
@@ -148,6 +149,7 @@ class AsyncClient(AsyncTransport):
 
     current_height = awaitable(Session.current_height)
     chain_for_terms = awaitable(Session.chain_for_terms)
+    ledger_time_ms = awaitable(Session.ledger_time_ms)
     send = awaitable(sending.send)
     send_group = awaitable(sending.send_group)
     send_all = awaitable(batches.send_all)

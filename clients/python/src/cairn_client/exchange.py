@@ -1,7 +1,6 @@
 """Groups and swaps. An offer has no summary, which could lie: `review` derives its effects."""
 
 import secrets
-import time
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -18,7 +17,7 @@ from .keys import Signer
 from .payments import Transfer, prepare_leg
 from .seal_paths import Seal
 from .sending import Sent, send_group
-from .session import Session
+from .session import Session, check_future
 from .standing import standing
 from .terms import Deadline, unix_ms
 from .transaction import OutputReference, Prepared, Unspent, checked_amount
@@ -60,8 +59,7 @@ class Review(dict[Condition, dict[str, int]]):
 def bind(session: Session, members: Sequence[Prepared], until: Deadline) -> Flow[Group]:
     """Make a group of unsigned transactions."""
     group = Group.bind(members, (yield from session.chain_for_terms()), unix_ms(until))
-    if group.until <= time.time() * 1000:
-        raise PaymentError("the deadline of the group has passed")
+    check_future("group", group.until, (yield from session.ledger_time_ms()))
     return group
 
 

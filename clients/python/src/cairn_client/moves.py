@@ -168,7 +168,10 @@ def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Seque
 
 def _term(session: Session, move: Move, chain: str, keys: Sequence[Signer]) -> Flow[Json]:
     refund = together(keys)
-    until = int(time.time() + _DEADLINE_S) * 1000 if move.until is None else unix_ms(move.until)
+    if move.until is None:
+        until = (yield from session.ledger_time_ms()) + _DEADLINE_S * 1000
+    else:
+        until = unix_ms(move.until)
     owner = (
         refund if isinstance(refund, str) else {"threshold": refund.threshold, "of": [*refund.subconditions]}
     )

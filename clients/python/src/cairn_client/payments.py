@@ -2,7 +2,6 @@
 
 import random
 import secrets
-import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextvars import copy_context
@@ -23,7 +22,7 @@ from .keys import Signer
 from .protection import Protection, derived, has_data, protection_of
 from .seal_paths import Seal
 from .sending import Sent, Submission, sign
-from .session import Session
+from .session import Session, check_future
 from .terms import Deadline, Draft, key_of, metadata_of, own_metadata, recipients, unix_ms
 from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent, checked_amount
 from .wallet import OWNER_BYTES, ROOM_BYTES, Wallet, change, total
@@ -160,6 +159,8 @@ class _Payment:
     shares: list[Share]
     metadata: Json
     protection: Protection
+    # The ledger's time if the transfer has an escrow, and otherwise 0.
+    ledger_ms: int
 
     def once(self) -> Once:
         return Once(
@@ -213,8 +214,8 @@ class _Payment:
 
     def paid_by(self, spent: list[Unspent], rest: list[Share] | None = None) -> Prepared:
         escrow, payer = self.transfer.escrow, self.wallet.keys[0]
-        if escrow and unix_ms(escrow.until) <= time.time() * 1000:
-            raise PaymentError("the deadline of the escrow has passed")
+        if escrow:
+            check_future("escrow", unix_ms(escrow.until), self.ledger_ms)
         if self.transfer.idempotency_key and not any(payer in keys_of(it.condition) for it in spent):
             raise PaymentError(f"the payer {payer}, which is the first key, owns none of the inputs")
         shares = self._shares_of(total(spent))
@@ -287,7 +288,8 @@ def payment_of(
     protection = yield from protection_of(session, content, transfer.seal, signer)
     taken = len(canonical(metadata)) + OWNER_BYTES * sum(len(keys_of(it)) for it in owners)
     wallet = Wallet(session, transfer.asset, keys, ROOM_BYTES - taken - protection.added_bytes())
-    return _Payment(transfer, wallet, shares, protection.content["metadata"], protection)
+    ledger_ms = (yield from session.ledger_time_ms()) if transfer.escrow else 0
+    return _Payment(transfer, wallet, shares, protection.content["metadata"], protection, ledger_ms)
 
 
 def shares_of(transfer: Transfer, payer: str) -> tuple[list[Share], Json]:

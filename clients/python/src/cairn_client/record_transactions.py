@@ -5,7 +5,6 @@ at those revisions. So they are serializable, apart from what they find by a fil
 """
 
 import inspect
-import time
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
@@ -210,7 +209,8 @@ def _commit(session: Session, attempt: _Attempt, keys: Sequence[Signer]) -> Flow
         signed = yield from sign(members[0], keys)
         attempt.check_complete()
         return [(yield from send(session, signed))]
-    group = yield from bind(session, members, int(time.time() + _GROUP_WITHIN_S) * 1000)
+    until = (yield from session.ledger_time_ms()) + _GROUP_WITHIN_S * 1000
+    group = yield from bind(session, members, until)
     yield from call(group.sign, *keys)
     attempt.check_complete()
     return (yield from send_group(session, group.signed()))

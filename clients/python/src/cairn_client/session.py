@@ -2,6 +2,7 @@
 
 import os
 import re
+import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from threading import Lock, RLock
@@ -39,6 +40,10 @@ _TAKEN_S = 60
 _FAILED_S = 30
 # For so long a payment may miss that another program has made its class seal a field.
 _RECENT_VERSION_S = 2
+# How long the time of the last block is kept.
+_BLOCK_TIME_S = 60
+# So far ahead of its voters' clocks may any block be.
+_DRIFT_MS = 10_000
 _PROOF_AGE_MAX_MS = 60_000
 _UNCERTIFIED = ("status", "moves", "links", "erasures")
 
@@ -73,6 +78,8 @@ class Session:
         self.trust: Trust | None = None
         self.names_chain = False
         self._failed = Recent[str, bool](len(self.urls), _FAILED_S)
+        # The time of the last block: "claimed" by one validator, and "confirmed" by a second.
+        self._block_ms = Recent[str, int](2, _BLOCK_TIME_S)
         self._protocol = 1
         self._chain: str | None = None
         self._reset_rules()
@@ -101,6 +108,7 @@ class Session:
             self.taken,
             self.ancestors,
             self._failed,
+            self._block_ms,
         ):
             it.lock = RLock()
 
@@ -266,6 +274,7 @@ class Session:
                 if status.get("protocol", 1) < 3:
                     raise PaymentError("terms and idempotency keys need protocol 3: upgrade the chain")
                 chain = str(status["chain_id"])
+                self._block_ms.put("claimed", int(status.get("time_ms", 0)))
             if self.listed_chain not in (None, chain):
                 message = (
                     f"the list has chain {self.listed_chain} for {self.shard}, and {self.url} has {chain}"
@@ -274,6 +283,31 @@ class Session:
                 raise ShardError(message, "SHARD_LIST")
             self._chain = chain
         return chain
+
+    def ledger_time_ms(self) -> Flow[int]:
+        """The time from which to count a deadline: the clock, or the time of the last block if that is later."""
+        if (block_ms := self._block_ms.get("claimed")) is None:
+            block_ms = yield from self.shared.run("time", self._read_block_time)
+            self._block_ms.put("claimed", block_ms)
+        if block_ms > time.time() * 1000 + _DRIFT_MS and len(self.urls) > 1:
+            block_ms = min(block_ms, (yield from self._second_block_time()))
+        return max(block_ms, int(time.time() * 1000))
+
+    def _read_block_time(self) -> Flow[int]:
+        status = yield from self.read("status")
+        with answer_of(self.url):
+            return int(status.get("time_ms", 0))
+
+    def _second_block_time(self) -> Flow[int]:
+        """One validator alone could lock an escrow for years. It is 0 if no other answers."""
+        if (known := self._block_ms.get("confirmed")) is not None:
+            return known
+        for url in self.others(self.url):
+            with suppress(CairnError):
+                block_ms = yield from Session([url], 0, OPINION_S, OPINION_S)._read_block_time()
+                self._block_ms.put("confirmed", block_ms)
+                return block_ms
+        return 0
 
     def has_protocol(self, protocol: int, *, is_current: bool = False) -> Flow[bool]:
         """Whether the chain has it, or a later one. One that lacks it is asked each time: it can be upgraded."""
@@ -311,6 +345,15 @@ class Session:
         with self._lock:
             if self.height == seen:
                 self.height = current
+
+
+def check_future(what: str, until_ms: int, ledger_ms: int) -> None:
+    """Fails unless a deadline is after the clock, and after a result of `ledger_time_ms`."""
+    if until_ms <= time.time() * 1000:
+        raise PaymentError(f"the deadline of the {what} has passed")
+    if until_ms <= ledger_ms:
+        cause = f"the ledger's time is ahead of the clock, at {ledger_ms} ms since 1970"
+        raise PaymentError(f"the deadline of the {what} has passed: {cause}")
 
 
 class _Proving(Session):

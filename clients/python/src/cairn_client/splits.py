@@ -1,6 +1,5 @@
 """One asset becomes several: a group retires shares of it, and creates assets that name it as their parent."""
 
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -41,7 +40,8 @@ def split(
         return earlier
     try:
         retirement = yield from prepare_leg(session, parent, owner.public)
-        group = yield from bind(session, [retirement, *creations], int(time.time() + _DEADLINE_S) * 1000)
+        until = (yield from session.ledger_time_ms()) + _DEADLINE_S * 1000
+        group = yield from bind(session, [retirement, *creations], until)
         yield from call(group.sign, owner, issuer)
         return (yield from send_group(session, group.signed()))
     except CairnError as error:

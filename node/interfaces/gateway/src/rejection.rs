@@ -228,7 +228,9 @@ fn of_terms(error: &TermsError) -> Rejection {
         TermsError::NotOwner(_) => (ErrorCode::OwnerMismatch, "owner"),
         TermsError::OtherParty { .. } => (ErrorCode::OwnerMismatch, "by"),
         TermsError::OneParty(_) => (ErrorCode::FieldValue, "to"),
-        TermsError::DeadlinePassed(_) => (ErrorCode::FieldValue, "until"),
+        TermsError::DeadlinePassed(_) | TermsError::LedgerAhead(_) => {
+            (ErrorCode::FieldValue, "until")
+        }
         TermsError::Administrators { .. } | TermsError::Immutable(_) => {
             (ErrorCode::ClassAdministrator, "administrator")
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, btree_map::Entry};
 
-use cairn_base::{clock, exit::Failure, text::bare};
+use cairn_base::{exit::Failure, text::bare};
 use cairn_client::{
     ErrorCode, Escrowed, PublicKey, Query, TermsError, TransactionId, Transfer,
     api::accounts::OpenEscrow,
@@ -61,7 +61,7 @@ pub(super) struct Create {
     to: PublicKey,
     /// Deadline for the receiver: a duration such as 7d, or a date
     #[arg(long = "deadline", alias = "until", value_name = "TIME", value_parser = deadline::parse)]
-    until: u64,
+    until: deadline::Deadline,
     #[command(flatten)]
     signer: Signer,
     #[command(flatten)]
@@ -146,8 +146,9 @@ fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
         return Err(Failure::general(TermsError::OneParty(*to)));
     }
     let (asset, amount) = quantity.resolve(&ledgers)?;
+    let until = until.on(&ledgers.first()?)?;
     let escrow =
-        annotations.on_transfer(Transfer::of(asset).escrow(key.public(), *to, amount, *until))?;
+        annotations.on_transfer(Transfer::of(asset).escrow(key.public(), *to, amount, until))?;
     let escrow = escrow.merge_metadata(merges.metadata()?);
     let escrow = idempotency.idempotency_key.iter().fold(escrow, Transfer::idempotency_key);
     let mut printed = delivery.transfer(&ledgers, escrow, &[key])?;
@@ -156,7 +157,7 @@ fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
         let until = if json["resubmitted"] == true {
             "the deadline of the first run".to_owned()
         } else {
-            utc(*until)
+            utc(until)
         };
         note!("until {until}, {} can take it: cairn escrow claim {output}", names::shown(to));
         json.set("escrow", output.as_str());
@@ -238,6 +239,7 @@ fn list(
             let mut known = BTreeMap::new();
             let mut page = Vec::new();
             let has_registers = !escrows.is_empty() && has_registers(client.library())?;
+            let now = client.library().ledger_time_ms().map_err(failure)?;
             for mut escrow in escrows {
                 let local = escrow.asset_id;
                 escrow.asset_id = client.home_id(local, escrow.home);
@@ -257,7 +259,7 @@ fn list(
                 let frozen = caveats.frozen_owners(client, &parties)?;
                 let is_frozen =
                     caveats.standing.frozen_by.is_some() || frozen.is_some_and(|it| it.has_any());
-                page.push(row(&escrow, caveats, is_frozen));
+                page.push(row(&escrow, caveats, is_frozen, now));
             }
             rows.print(page).map(drop)
         },
@@ -265,8 +267,7 @@ fn list(
 }
 
 /// `is_frozen` says whether the asset or a party is. That stops a claim, and no refund.
-fn row(escrow: &OpenEscrow, caveats: &Caveats, is_frozen: bool) -> Row {
-    let now = clock::unix_ms();
+fn row(escrow: &OpenEscrow, caveats: &Caveats, is_frozen: bool, now: u64) -> Row {
     let open_to = if now >= escrow.until_ms {
         "refund"
     } else if is_frozen {

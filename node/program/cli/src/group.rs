@@ -35,7 +35,7 @@ pub(super) enum Command {
         files: Vec<PathBuf>,
         /// Deadline of the group: a duration, or a date
         #[arg(long = "deadline", alias = "until", value_name = "TIME", default_value = "1h", value_parser = deadline::parse)]
-        until: u64,
+        until: deadline::Deadline,
         #[command(flatten)]
         connection: Connection,
     },
@@ -73,7 +73,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             let members = files.iter().map(|file| cosign::read(file).map(|(_, it)| it));
             let members = members.collect::<Result<Vec<_>, _>>()?;
             let client = common_ledger(&members, &Ledgers::open(connection, context)?)?;
-            let group = client.library().bind(&members, *until).map_err(failure)?;
+            let group = client.library().bind(&members, until.on(&client)?).map_err(failure)?;
             Ok(printed(&client.library().review(group).map_err(failure)?.group))
         }
         Command::Show(file) => {

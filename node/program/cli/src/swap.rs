@@ -48,7 +48,7 @@ pub(super) struct Offer {
     with: PublicKey,
     /// Deadline for accepting the offer: a duration, or a date
     #[arg(long = "deadline", alias = "until", value_name = "TIME", default_value = "1h", value_parser = deadline::parse)]
-    until: u64,
+    until: deadline::Deadline,
     /// Metadata of all transfers, or with ASSET= of one asset's transfer: a JSON object, or @FILE
     #[arg(long, value_name = "[ASSET=]JSON", value_parser = metadata)]
     metadata: Vec<(Option<AssetName>, String)>,
@@ -97,7 +97,8 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
     let key = only_signer(&arguments.signer, context)?;
     let gives = resolved(&arguments.give, &ledgers)?;
     let gets = resolved(&arguments.get, &ledgers)?;
-    let swap = Swap::with(arguments.with, arguments.until).seals(arguments.sealed.seals()?);
+    let swap = Swap::with(arguments.with, arguments.until.on(&ledgers.first()?)?)
+        .seals(arguments.sealed.seals()?);
     let swap = gives.iter().fold(swap, |swap, (asset, amount)| swap.give(*asset, *amount));
     let mut swap = gets.iter().fold(swap, |swap, (asset, amount)| swap.get(*asset, *amount));
     let assets: Vec<_> = gives.into_keys().chain(gets.into_keys()).collect();

@@ -57,6 +57,7 @@ pub(crate) struct State {
     /// The indexes of the URLs that are known to be the root of an API.
     pub(crate) roots: Mutex<Vec<usize>>,
     pub(crate) status: Mutex<Option<RecentStatus>>,
+    pub(crate) confirmed_time: Mutex<Option<crate::ledger_time::ConfirmedTime>>,
     pub(crate) chains: Mutex<SeenChains>,
     /// The chain of the first proof that rested on a genesis from a node.
     pub(crate) proven_chain: OnceLock<ChainId>,

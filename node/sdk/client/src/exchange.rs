@@ -24,7 +24,7 @@ pub use self::{
 };
 use crate::{
     Client, Prepared, PublicKey, Result, SigningKey, TermsError, classes::make_set,
-    terms::check_future,
+    ledger_time::check_future,
 };
 
 /// Transactions whose hash was checked to bind them into one group, with the signatures so far.
@@ -45,7 +45,7 @@ impl Client {
         let members =
             members.iter().enumerate().map(|(at, it)| with_deadline(at, it, chain, until));
         let group = Group::of(group::bind(&members.collect::<Result<Vec<_>>>()?))?;
-        check_future(group.until).map(|()| group)
+        check_future(group.until, self.ledger_time_ms()?).map(|()| group)
     }
 }
 

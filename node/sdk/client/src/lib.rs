@@ -24,6 +24,7 @@ mod files;
 mod groups;
 pub mod http;
 mod idempotency;
+mod ledger_time;
 mod links;
 mod motions;
 mod moves;

@@ -3,7 +3,7 @@
 use std::{fmt::Display, thread, time::Duration};
 
 use cairn_api_types::links::MoveStage;
-use cairn_base::clock::{self, Stopwatch};
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     ids::{ChainId, Hash},
     link::{Direction, Link, MoveTerm},
@@ -247,10 +247,14 @@ impl Client {
         if let Some(home) = home.filter(|home| home.chain_id != to) {
             return Err(MoveError::OnlyHome(home.chain_id).into());
         }
+        let until = match wanted.until {
+            Some(until) => until,
+            None => self.ledger_time_ms()? + DEADLINE_MS,
+        };
         Ok(MoveTerm {
             to,
             output: 0,
-            until: wanted.until.unwrap_or_else(|| clock::unix_ms() + DEADLINE_MS),
+            until,
             refund: together(owners),
             home_asset: home.map(|home| home.asset_id),
             class: class.map(|class| ClassReference { unique: Vec::new(), ..class }),
@@ -324,7 +328,7 @@ mod tests {
         let chain = ChainId([1; 32]);
         let asset = TransactionId([2; 32]);
         let owners = [3, 4].map(|it| SigningKey::from_seed([it; 32]).public());
-        let wanted = Move::of(voucher_id(chain, asset), "home", owners[0]);
+        let wanted = Move::of(voucher_id(chain, asset), "home", owners[0]).until(1);
         let term = |claimed: TransactionId| {
             let home = json!({"chain_id": chain, "asset_id": claimed});
             let page = json!({"as_of": 1, "items": [{"home": home}]}).to_string();

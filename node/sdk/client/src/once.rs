@@ -5,7 +5,6 @@
 
 use std::thread;
 
-use cairn_base::clock;
 use cairn_ledger::{idempotency::IdempotencyKey, ids::Hash};
 use ring::hmac;
 
@@ -200,7 +199,7 @@ impl Client {
         if members.len() < 2 {
             return members.into_iter().map(|it| self.send_until_decided(it, &signers)).collect();
         }
-        let mut group = self.bind(&members, clock::unix_ms() + GROUP_WITHIN_MS)?;
+        let mut group = self.bind(&members, self.ledger_time_ms()? + GROUP_WITHIN_MS)?;
         group.try_sign(&signers)?;
         let signed = group.signed()?;
         until_decided(self, &signed[0], || self.send_group(&signed, Wait::Committed))

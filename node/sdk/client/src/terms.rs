@@ -6,7 +6,6 @@ use std::{
     path::Path,
 };
 
-use cairn_base::clock;
 use cairn_ledger::{
     ids::{ChainId, Hash},
     json::{self, Spelling, Strictness, Value},
@@ -80,10 +79,6 @@ impl Client {
         let terms = Terms { chain: Some(chain), ..terms.clone() };
         Ok(terms.add_to(metadata).map_err(PaymentError::Build)?)
     }
-}
-
-pub(crate) fn check_future(until: u64) -> Result<()> {
-    if until > clock::unix_ms() { Ok(()) } else { Err(TermsError::DeadlinePassed(until).into()) }
 }
 
 /// The canonical text of metadata without the terms in which a repeated call can differ: deadlines, the

@@ -62,7 +62,7 @@ pub(super) fn issue(arguments: &Issue, context: &Context) -> Result<Printed, Fai
     let amount = amount.shares(ledgers.decimals(&asset)?)?;
     let share = to.as_ref().map_or(Share::to(issuer.public(), amount), |to| to.share(amount));
     let issue = Create::issue(asset).share(share);
-    options.delivery.create(&ledgers, options.details.on_create(issue)?, &issuer)
+    options.delivery.create(&ledgers, options.details.on_create(issue, &ledgers)?, &issuer)
 }
 
 pub(super) fn retire(
@@ -76,7 +76,7 @@ pub(super) fn retire(
     let amount = quantity.shares(&asset, &ledgers)?;
     let retire =
         Transfer::of(asset).retire(keys[0].public(), amount).merge_metadata(merges.metadata()?);
-    options.delivery.transfer(&ledgers, options.details.on_transfer(retire)?, &keys)
+    options.delivery.transfer(&ledgers, options.details.on_transfer(retire, &ledgers)?, &keys)
 }
 
 /// Only a deletion retires a record.

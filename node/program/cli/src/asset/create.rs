@@ -57,7 +57,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         return Err(Failure::general("an asset has one issuer: give one --key"));
     };
     let Arguments { data, class, parent, amount, to, details, delivery, .. } = arguments;
-    let asset = details.on_create(Create::new(json_text("--data", data)?))?;
+    let asset = details.on_create(Create::new(json_text("--data", data)?), &ledgers)?;
     let asset = class.iter().fold(asset, Create::class);
     let asset = parent
         .iter()

@@ -42,7 +42,7 @@ pub(crate) struct Arguments {
     to: Recipient,
     /// Deadline for the arrival, at most a day ahead: a duration, or a date [default: 15m]
     #[arg(long = "deadline", alias = "until", value_name = "TIME", value_parser = deadline::parse)]
-    until: Option<u64>,
+    until: Option<deadline::Deadline>,
     /// How long to wait for the outcome; the move goes on afterwards
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = deadline::duration)]
     timeout: u64,
@@ -82,7 +82,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         .merge_metadata(arguments.merges.metadata()?)
         .timeout(Duration::from_millis(arguments.timeout));
     let wanted = shares.into_iter().fold(wanted, Move::amount);
-    let wanted = arguments.until.into_iter().fold(wanted, Move::until);
+    let until = arguments.until.map(|deadline| deadline.on(&client)).transpose()?;
+    let wanted = until.into_iter().fold(wanted, Move::until);
     let client = client.library();
     let keys = Vec::from_iter(&keys);
     let wanted = client.shard_name().filter(|_| is_chosen).into_iter().fold(wanted, Move::from);

@@ -69,7 +69,8 @@ impl Change {
             [] => transfer.everything_to(self.to[0].condition.clone()),
             shares => shares.iter().cloned().fold(transfer, Transfer::share),
         };
-        self.details.on_transfer(self.spend.iter().copied().fold(transfer, Transfer::spend))
+        self.details
+            .on_transfer(self.spend.iter().copied().fold(transfer, Transfer::spend), ledgers)
     }
 }
 

@@ -43,7 +43,7 @@ pub(super) struct Details {
     annotations: Annotations,
     /// Deadline after which the ledger refuses the transaction: a duration such as 1h, or a date
     #[arg(long = "deadline", alias = "until", value_name = "TIME", value_parser = deadline::parse)]
-    until: Option<u64>,
+    until: Option<deadline::Deadline>,
     #[command(flatten)]
     idempotency: Idempotency,
 }
@@ -104,16 +104,26 @@ impl Merges {
 }
 
 impl Details {
-    pub(super) fn on_create(&self, create: Create) -> Result<Create, Failure> {
-        let create =
-            self.until.into_iter().fold(self.annotations.on_create(create)?, Create::until);
+    pub(super) fn on_create(&self, create: Create, ledgers: &Ledgers) -> Result<Create, Failure> {
+        let create = self
+            .until(ledgers)?
+            .into_iter()
+            .fold(self.annotations.on_create(create)?, Create::until);
         Ok(self.idempotency.idempotency_key.iter().fold(create, Create::idempotency_key))
     }
 
-    pub(super) fn on_transfer(&self, transfer: Transfer) -> Result<Transfer, Failure> {
+    pub(super) fn on_transfer(
+        &self,
+        transfer: Transfer,
+        ledgers: &Ledgers,
+    ) -> Result<Transfer, Failure> {
         let transfer = self.annotations.on_transfer(transfer)?;
-        let transfer = self.until.into_iter().fold(transfer, Transfer::until);
+        let transfer = self.until(ledgers)?.into_iter().fold(transfer, Transfer::until);
         Ok(self.idempotency.idempotency_key.iter().fold(transfer, Transfer::idempotency_key))
+    }
+
+    fn until(&self, ledgers: &Ledgers) -> Result<Option<u64>, Failure> {
+        self.until.map(|deadline| deadline.on(&ledgers.first()?)).transpose()
     }
 }
 

@@ -1,23 +1,51 @@
 //! Periods in flags, and the value of `--deadline` in commands that write: a period from now, or a date.
 
 use cairn_api_types::time::{TimeError, period_in_words, period_ms};
-use cairn_base::{clock, text::bare};
+use cairn_base::{clock, exit::Failure, text::bare};
+use cairn_ledger::limits::CLOCK_DRIFT_MS_MAX;
 
-use super::dates;
+use super::{
+    client::{Client, failure},
+    dates,
+};
 
 const FORMS: &str =
     "must be a duration such as 90s, 15m, 1h, 7d or 6mo, or a date such as 2026-12-31T18:00+01:00";
 
-/// Parses a deadline into milliseconds since 1970. A day counts until its end.
-pub(crate) fn parse(text: &str) -> Result<u64, String> {
+/// A deadline in milliseconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Deadline {
+    Date(u64),
+    /// The end of a period, by this machine's clock.
+    Period(u64),
+}
+
+impl Deadline {
+    /// The deadline on a ledger. A period counts from the ledger's time if that is ahead of the clock.
+    pub(crate) fn on(self, client: &Client) -> Result<u64, Failure> {
+        let end_ms = match self {
+            Self::Date(ms) => return Ok(ms),
+            Self::Period(end_ms) => end_ms,
+        };
+        let ledger_ms = client.library().ledger_time_ms().map_err(failure)?;
+        let until = end_ms.saturating_add(ledger_ms.saturating_sub(clock::unix_ms()));
+        if until - end_ms > CLOCK_DRIFT_MS_MAX {
+            note!("the ledger's time is ahead, so the deadline is {}", dates::utc(until));
+        }
+        Ok(until)
+    }
+}
+
+/// Parses a deadline. A day counts until its end.
+pub(crate) fn parse(text: &str) -> Result<Deadline, String> {
     after(clock::unix_ms(), bare(text))
 }
 
-fn after(now_ms: u64, text: &str) -> Result<u64, String> {
+fn after(now_ms: u64, text: &str) -> Result<Deadline, String> {
     if text.get(4..5) == Some("-") || text.len() >= 13 && text.parse::<u64>().is_ok() {
         let moment = dates::moment(text)?;
         moment.note_zone("--deadline");
-        return Ok(moment.deadline_ms());
+        return Ok(Deadline::Date(moment.deadline_ms()));
     }
     let ms = period_ms(text).map_err(|why| match why {
         TimeError::NoPeriod => FORMS.to_owned(),
@@ -28,7 +56,7 @@ fn after(now_ms: u64, text: &str) -> Result<u64, String> {
         period_in_words(ms),
         dates::utc(now_ms + ms)
     );
-    Ok(now_ms + ms)
+    Ok(Deadline::Period(now_ms + ms))
 }
 
 /// Parses a period into milliseconds, and says on stderr how it was read.
@@ -54,7 +82,8 @@ mod tests {
             ("1 month", 2_592_000_007), ("9999-12-31", 253_402_300_799_999),
         ];
         for (text, ms) in table {
-            assert_eq!(after(7, text), Ok(ms), "{text}");
+            let kind = if text.contains('-') { Deadline::Date } else { Deadline::Period };
+            assert_eq!(after(7, text), Ok(kind(ms)), "{text}");
         }
         for text in ["", "60", "0s", "-1h", "1h ago", "1M", "18:00:00", "31.12.2026"] {
             assert!(after(7, text).is_err(), "{text}");

@@ -1,5 +1,6 @@
 //! Why a class, a name, an escrow, a statement or a group cannot be used.
 
+use cairn_api_types::time::Zone;
 use cairn_ledger::{
     class::Power, ids::ChainId, limits::GROUP_MEMBERS_MAX, protocol::Protocol,
     transaction::prepared::PreparedError,
@@ -149,9 +150,12 @@ pub enum TermsError {
     /// Both parties of an escrow or a swap are this key.
     #[error("both parties are {0}: name another key")]
     OneParty(PublicKey),
-    /// This deadline, in milliseconds since 1970, has passed by the clock of this machine.
+    /// This deadline, in milliseconds since 1970, has passed.
     #[error("the deadline has passed")]
     DeadlinePassed(u64),
+    /// The deadline is not after this time of the last block, which is ahead of this machine's clock.
+    #[error("the ledger's time is ahead of the clock: the deadline must be after {}", Zone::UTC.at(*.0))]
+    LedgerAhead(u64),
     /// A group would have so many members.
     #[error("a group has 2 to {GROUP_MEMBERS_MAX} transactions, and this one would have {0}")]
     GroupSize(usize),

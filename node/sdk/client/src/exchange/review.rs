@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
-use cairn_base::clock;
 use cairn_ledger::transaction::{admit, build::Spend, group::leading};
 
 use super::{Group, Member};
@@ -42,7 +41,7 @@ pub enum GroupState {
     Open,
     /// It is committed, as these transactions.
     Committed(Vec<Sent>),
-    /// Its deadline has passed by the clock of this machine.
+    /// Its deadline has passed by [`Client::ledger_time_ms`].
     Expired,
     /// Another transaction has spent this input.
     Stale(OutputReference),
@@ -98,7 +97,7 @@ impl Client {
         let spent = self.first_spent(&inputs)?;
         let state = match self.committed_members(&group)? {
             Some(members) => GroupState::Committed(members),
-            None if group.until <= clock::unix_ms() => GroupState::Expired,
+            None if group.until <= self.ledger_time_ms()? => GroupState::Expired,
             None => spent.map_or(GroupState::Open, GroupState::Stale),
         };
         Ok(Review { parties: parties(&group, &inputs), group, assets, state })

@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 
-use cairn_base::clock;
 use cairn_seal::free_form;
 
 use super::check_size;
@@ -140,7 +139,7 @@ impl Client {
             let first = self.prepare_member(&retire, owner.public());
             let members = [first].into_iter().chain(parts.iter().map(Creation::prepare));
             let members = members.collect::<Result<Vec<_>>>()?;
-            let mut group = self.bind(&members, clock::unix_ms() + DEADLINE_MS)?;
+            let mut group = self.bind(&members, self.ledger_time_ms()? + DEADLINE_MS)?;
             group.try_sign(&[owner, issuer])?;
             self.send_group(&group.signed()?, Wait::Committed)
         };

@@ -23,9 +23,9 @@ use crate::{
     Client, Difference, Error, Height, Operation, Parsed, PaymentError, Protection, PublicKey,
     Result, Share, SigningKey, TransactionId, Unspent,
     idempotency::{Earlier, key_of, random_key, random_name},
+    ledger_time::check_future,
     sealing::Salting,
     sending::checked_metadata,
-    terms::check_future,
     unspent::sum,
 };
 
@@ -42,6 +42,8 @@ pub(super) struct Payment {
     pub(super) key: Option<IdempotencyKey>,
     /// Whether the key is random, and was never sent.
     is_key_unsent: bool,
+    /// The ledger's time if the transfer has an escrow, and otherwise 0.
+    ledger_ms: u64,
     pub(super) protection: Protection,
 }
 
@@ -124,7 +126,9 @@ impl Payment {
         } else {
             Protection::default()
         };
+        let has_escrow = !transfer.terms.escrow.is_empty();
         Ok(Self {
+            ledger_ms: if has_escrow { client.ledger_time_ms()? } else { 0 },
             transfer: transfer.clone(),
             asset: transfer.asset,
             amount,
@@ -224,7 +228,9 @@ impl Payment {
 
     /// The inputs and the outputs of its transaction.
     pub(super) fn paid_by(&self, spent: &[Unspent]) -> Result<(Vec<Spend>, Vec<Share>)> {
-        self.transfer.terms.escrow.iter().try_for_each(|escrow| check_future(escrow.until))?;
+        for escrow in &self.transfer.terms.escrow {
+            check_future(escrow.until, self.ledger_ms)?;
+        }
         let held = sum(spent);
         let amount = self.amount.unwrap_or(held);
         if held < amount {
