@@ -15,6 +15,7 @@
 //! | `probes`, `promises` | the checks during a fault, and at the end |
 //! | `story`, `pairs` | what has happened, for the report of a failure; which features and faults have met |
 //! | `derived_files` | damage to each kind of derived file, without a plan |
+//! | `clocks` | jumps of all clocks, without a plan |
 //! | `bugs` | the planted bugs that it must find |
 //!
 //! `docs/internals/testing.md` says how to run it.
@@ -31,6 +32,7 @@ use parking_lot::Mutex;
 
 mod bugs;
 mod clients;
+mod clocks;
 mod derived_files;
 mod faults;
 mod ledger;

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_client::api::NodeStatus;
+use cairn_client::api::{ClockStatus, NodeStatus};
 use cairn_ledger::planted::{self, Bug};
 use cairn_simulator::MACHINE;
 use rustix::process::{Pid, Signal, kill_process};
@@ -182,11 +182,16 @@ impl Node {
     }
 
     pub(crate) fn status(&self) -> Result<NodeStatus, String> {
+        Ok(serde_json::from_str(&self.status_text()?).unwrap())
+    }
+
+    pub(crate) fn clock_status(&self) -> Result<ClockStatus, String> {
+        Ok(serde_json::from_str(&self.status_text()?).unwrap())
+    }
+
+    fn status_text(&self) -> Result<String, String> {
         let answer = AGENT.get(format!("http://{}/status", self.admin())).call();
         let text = answer.and_then(|it| it.into_body().read_to_string());
-        Ok(serde_json::from_str(
-            &text.map_err(|it| format!("{} does not answer: {it}", self.name))?,
-        )
-        .unwrap())
+        text.map_err(|it| format!("{} does not answer: {it}", self.name))
     }
 }

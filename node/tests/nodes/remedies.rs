@@ -6,8 +6,9 @@ use cairn_client::api::{NodeStatus, SinkState, attention::Cause};
 
 use crate::{
     faults::EXIT_CODES,
+    node::Node,
     plan::Pruners,
-    story::{tell, until},
+    story::{tell, until, wait_ms},
     world::World,
 };
 
@@ -34,6 +35,15 @@ fn ailment(status: &NodeStatus, height: u64) -> Option<String> {
     why.map(|why| format!("{}: {why}", status.validator))
 }
 
+/// The status shows the correction of a clock only a second later.
+fn has_lasting_jump(node: &Node) -> Result<bool, String> {
+    if node.clock_status()?.clock_jump_seconds == 0 {
+        return Ok(false);
+    }
+    wait_ms(2000);
+    Ok(node.clock_status()?.clock_jump_seconds > 0)
+}
+
 impl World {
     /// Waits until every node is ready, has the blocks that any had at the beginning, and needs no person.
     pub(crate) fn settle(&mut self) {
@@ -48,6 +58,11 @@ impl World {
                 self.keeps_its_history(at, &status);
                 self.take_named_step(at, &status, &mut taken);
                 ailments.extend(ailment(&status, height));
+                if has_lasting_jump(&self.north.nodes[at])? {
+                    tell(format!("{} is restarted to confirm its clock", status.validator));
+                    self.north.nodes[at].kill();
+                    ailments.push(format!("{}: its clock has jumped", status.validator));
+                }
             }
             if let Some(south) = &self.south {
                 let status = south.nodes[0].status()?;
