@@ -43,8 +43,8 @@ const STORE_DAMAGED: Alert = Alert {
     hold: "0m",
     expression: "sum by (VALIDATOR) (increase(cairn_store_damaged_rows_total{SCOPE}[1h])) > 0",
     cluster_expression: None,
-    summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} found missing or damaged rows in TiKV",
-    description: "{{ $value | humanize }} rows within an hour. The validator never served them and restores them from certified blocks. But another program writes to the keys of the ledger, or TiKV lost data.",
+    summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} found missing or damaged data in its store",
+    description: "{{ $value | humanize }} blocks, files or rows within an hour. The validator never served them, and replaces them if a peer or its backup has a copy. But its disk fails, another program writes to its store, or TiKV lost data.",
     tests: &[
         AlertTest::new("the scrub found two")
             .series(&[("cairn_store_damaged_rows_total{alice}", "0+0x60 2+0x60")])

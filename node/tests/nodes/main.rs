@@ -16,6 +16,7 @@
 //! | `story`, `pairs` | what has happened, for the report of a failure; which features and faults have met |
 //! | `damage` | damage to blocks, journals and sectors at several validators at once |
 //! | `derived_files` | damage to each kind of derived file, without a plan |
+//! | `clocks` | jumps of all clocks, without a plan |
 //! | `old_copies` | older copies of volumes beside a later backup, without a plan |
 //! | `bugs` | the planted bugs that it must find |
 //!
@@ -33,6 +34,7 @@ use parking_lot::Mutex;
 
 mod bugs;
 mod clients;
+mod clocks;
 mod damage;
 mod derived_files;
 mod faults;

@@ -81,6 +81,7 @@ impl StatusPublisher {
         let set = Arc::clone(&epoch.history.epoch().set);
         node.metrics.forget_validators();
         self.serving.begin_epoch(epoch.highest_stored_height);
+        node.clock.compare_with(chain.reports());
         let mut reporter = StatusReporter {
             traffic: Traffic::new(Arc::clone(&set), Arc::clone(&node.metrics)),
             set,

@@ -51,6 +51,10 @@ pub enum Cause {
     UnprovenMarks,
     /// The validators order through different logs, because they do not share one TiKV and prefix.
     SeveralLogs,
+    /// The machine's clock has jumped ahead, and the node keeps its earlier time.
+    ClockJumped,
+    /// The time of the last block is ahead of the clock.
+    LedgerTimeAhead,
 }
 
 impl Cause {
@@ -65,6 +69,8 @@ impl Cause {
         Self::SignerFailing,
         Self::UnprovenMarks,
         Self::SeveralLogs,
+        Self::ClockJumped,
+        Self::LedgerTimeAhead,
     ];
 
     /// Its name in JSON, which is also the reason of the operator's condition.
@@ -79,6 +85,8 @@ impl Cause {
             Self::SignerFailing => "SignerFailing",
             Self::UnprovenMarks => "UnprovenMarks",
             Self::SeveralLogs => "SeveralLogs",
+            Self::ClockJumped => "ClockJumped",
+            Self::LedgerTimeAhead => "LedgerTimeAhead",
         }
     }
 
@@ -94,6 +102,8 @@ impl Cause {
             Self::SignerFailing => "CairnSignerFailing",
             Self::UnprovenMarks => "CairnFalseErasure",
             Self::SeveralLogs => "CairnLogBypassed",
+            Self::ClockJumped => "CairnClockJumped",
+            Self::LedgerTimeAhead => "CairnLedgerTimeAhead",
         }
     }
 }
@@ -165,7 +175,7 @@ impl fmt::Display for Attention {
 }
 
 impl NodeStatus {
-    /// What needs a person at this node, the most severe first.
+    /// What needs a person at this node, the most severe first. [`crate::ClockStatus`] has the rest.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
         let is_needed = self.ready && !self.quorum;
@@ -235,7 +245,7 @@ mod tests {
     use cairn_ledger::ids::ChainId;
 
     use super::*;
-    use crate::erasures::ErasureProgress;
+    use crate::{ClockStatus, erasures::ErasureProgress};
 
     fn status(link: LinkState, sink: SinkState, reads_only_because: &str) -> NodeStatus {
         let link = LinkStatus {
@@ -270,7 +280,10 @@ mod tests {
         status.protocol = 3;
         assert!(!status.needs_attention().contains(&Attention::unproven_marks()));
         status.protocol = 4;
-        let mut causes: Vec<_> = status.needs_attention().iter().map(|it| it.cause).collect();
+        let clock =
+            ClockStatus { clock_jump_seconds: 9, ledger_ahead_seconds: 99, expiry_wait_seconds: 0 };
+        let all = [status.needs_attention(), clock.needs_attention()].concat();
+        let mut causes: Vec<_> = all.iter().map(|attention| attention.cause).collect();
         // A validator has only one reason not to vote.
         status.not_voting_because = Some(format!("{SKIPS_HEIGHT}, and signs again from height 9"));
         status.ready = true;
