@@ -424,8 +424,8 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} found missing or damaged rows in TiKV"
-      description: "{{ $value | humanize }} rows within an hour. The validator never served them and restores them from certified blocks. But another program writes to the keys of the ledger, or TiKV lost data."
+      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} found missing or damaged data in its store"
+      description: "{{ $value | humanize }} blocks, files or rows within an hour. The validator never served them, and replaces them if a peer or its backup has a copy. But its disk fails, another program writes to its store, or TiKV lost data."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnStoreDamaged.md"
   - alert: CairnTikvErrors
     expr: |-
