@@ -221,7 +221,6 @@ impl Federation {
             self.try_write(attempts)?;
             self.ledger.nodes.iter().try_for_each(|node| self.check_well(node))
         });
-        assert!(self.ledger.status().recoveries.is_empty());
     }
 
     /// Starts the validators. If they decide no block, `cairn status` must fail and name a remedy.

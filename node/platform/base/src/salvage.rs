@@ -93,14 +93,17 @@ pub fn write_over_damage(file: &File, bytes: &[u8], at: u64) -> io::Result<()> {
         written => return written,
     };
     let first = at / PAGE_BYTES * PAGE_BYTES;
-    let end = (at + bytes.len() as u64).next_multiple_of(PAGE_BYTES).min(file.metadata()?.len());
+    let length = file.metadata()?.len();
+    let end = (at + bytes.len() as u64).next_multiple_of(PAGE_BYTES).min(length);
     let pages = Salvaged::read(file, first, end.saturating_sub(first) as usize)?;
     if pages.is_whole() {
         return Err(error);
     }
     for page in pages.unreadable {
-        file.write_all_at(&vec![0; (page.end - page.start) as usize], page.start)?;
+        file.write_all_at(&[0; PAGE_BYTES as usize], page.start)?;
     }
+    // The last page of the file may have been shorter.
+    file.set_len(length)?;
     file.write_all_at(bytes, at)
 }
 

@@ -84,6 +84,11 @@ impl BackupStanding {
         if is_voter && config.pruning_backup().is_some() { Self::Unchecked } else { Self::Clear }
     }
 
+    /// Whether the backup has shown decided blocks that the validator lacks.
+    pub(crate) fn has_evidence(self) -> bool {
+        !matches!(self, Self::Clear | Self::Unchecked)
+    }
+
     /// Why the validator neither signs nor serves, with the remedy. Clients see the text.
     pub(crate) fn reason(self) -> Option<String> {
         Some(match self {
@@ -254,7 +259,7 @@ impl CheckTask {
         if later.has_next || !matches!(self.standing(), BackupStanding::Lacks(_)) {
             self.check.standing.send_replace(BackupStanding::Behind);
         }
-        self.wait_for_peers(later.claimed).await;
+        self.wait_for_peers(self.proven).await;
         let first = self.tip().next();
         if first <= later.claimed {
             self.take_blocks(first, later.claimed).await?;

@@ -179,12 +179,19 @@ impl EpochOpener {
         let member_key = node.member_key.clone();
         let query = Arc::clone(&node.query);
         let store = Arc::clone(&node.store);
-        let recovery =
-            Arc::new(ChainRecovery::new(data, member_key, query, store, status.subscribe()));
-        let key = node.member_key.public();
-        let settings = node.config.observer_port.clone();
         let backup = BackupStanding::at_start(&node.config, role);
         let serving = Arc::new(Serving::new(Arc::clone(&node.catching_up), backup));
+        let backup = serving.backup.subscribe();
+        let recovery = Arc::new(ChainRecovery::new(
+            data,
+            member_key,
+            query,
+            store,
+            status.subscribe(),
+            backup,
+        ));
+        let key = node.member_key.public();
+        let settings = node.config.observer_port.clone();
         Self {
             observers: ObserverPort::new(node.ledger(), key, settings, &node.config.peers),
             quorum_height: Arc::new(CurrentQuorumHeight::new(Arc::clone(&serving))),

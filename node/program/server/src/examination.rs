@@ -22,9 +22,10 @@ use crate::{
     config::{Config, OrderKind},
     epoch::{RaftIdentity, signing::Signing},
     observer::NO_VOTE,
+    recovery::promised_in,
     refill::not_in_backup,
     start::{OpenedNode, founding},
-    status::voting::waits_because,
+    status::voting::{PROMISED, waits_because},
     store_failure,
 };
 
@@ -184,7 +185,7 @@ fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotS
         let why = lost_blocks_because(height, highest, false);
         return Err(Failure::new(ExitCode::Corrupt, why).into());
     }
-    let not_voting_because = backup.reason().or(not_voting_because(signing, height));
+    let not_voting_because = backup.reason().or(not_voting_because(config, signing, height));
     let vote = Attention::of_not_voting(not_voting_because.as_deref(), true);
     let unreadable_because = crate::tiered::unreadable_because(config, &*opened.store);
     let mut needs_attention = Vec::from_iter(vote.clone());
@@ -199,12 +200,13 @@ fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotS
 }
 
 /// Why the node will not vote after its start. An observer has no `signing`.
-fn not_voting_because(signing: Option<Signing>, tip: Height) -> Option<String> {
+fn not_voting_because(config: &Config, signing: Option<Signing>, tip: Height) -> Option<String> {
     let Some(mut signing) = signing else { return Some(NO_VOTE.to_owned()) };
     let signs_from = signing.role.signer_mut().map(|signer| signer.signs_from);
     let awaited = signs_from.filter(|height| *height > tip.next());
     let waits = awaited.map(|height| waits_because(height, signing.highest_stored_height));
-    signing.not_voting_because.or(waits)
+    let promised = (promised_in(&config.data) == Some(tip.next())).then(|| PROMISED.to_owned());
+    signing.not_voting_because.or(promised).or(waits)
 }
 
 /// Reads and repairs the store. Returns the damage that nothing replaces, but with which the validator starts.

@@ -19,7 +19,6 @@ mod unknown_peers;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_api::{ApprovalRequest, NodeStatus, Recovery, RecoveryRequest};
-use cairn_api_types::attention::Attention;
 use cairn_chain::{executor::Executor, runtime::ChainHandle};
 use cairn_consensus::ValidatorIndex;
 use cairn_keys::member::{MemberKey, SignerError};
@@ -49,6 +48,7 @@ use self::{
     peers::Report,
     record::{Approver, PromiseFile},
 };
+use crate::backup_check::BackupStanding;
 
 /// How long validators that have started together take to check their signatures and elect a leader.
 const QUORUM_AFTER_START_WITHIN: Duration = Duration::from_secs(8);
@@ -86,6 +86,7 @@ pub(super) struct ChainRecovery {
     query: Arc<Query>,
     store: Arc<dyn Store>,
     status: watch::Receiver<NodeStatus>,
+    backup: watch::Receiver<BackupStanding>,
     epoch: RwLock<Option<Arc<RecoveryEpoch>>>,
     promise: PromiseFile,
     /// The document that this validator would make now, while it approves one without its member; and
@@ -108,6 +109,7 @@ impl ChainRecovery {
         query: Arc<Query>,
         store: Arc<dyn Store>,
         status: watch::Receiver<NodeStatus>,
+        backup: watch::Receiver<BackupStanding>,
     ) -> Self {
         let promise = PromiseFile::open(&data);
         Self {
@@ -116,6 +118,7 @@ impl ChainRecovery {
             query,
             store,
             status,
+            backup,
             epoch: Default::default(),
             promise,
             expected: Default::default(),
@@ -174,12 +177,6 @@ impl ChainRecovery {
         status.quorum && is_quorum(power, status.voting_power.values().sum())
     }
 
-    /// Whether a recovery would abandon decided blocks in the backup.
-    fn conflicts_with_backup(&self) -> bool {
-        Attention::of_not_voting(self.status.borrow().not_voting_because.as_deref(), false)
-            .is_some()
-    }
-
     fn register(&self, key: &PublicKey) -> Result<Option<Vec<u8>>, SignerError> {
         let federation = self.query.history().tip();
         let height = self.query.height();
@@ -220,7 +217,8 @@ impl ChainRecovery {
             can_sign: epoch.signs_from.is_some_and(|from| from <= needed)
                 && epoch.highest_stored_height <= tip.height,
             is_retired: self.query.history().tip().record().is_retired(&epoch.consensus_key),
-            lost_blocks: epoch.highest_stored_height > tip.height || self.conflicts_with_backup(),
+            lost_blocks: epoch.highest_stored_height > tip.height
+                || self.backup.borrow().has_evidence(),
             is_due: self.expected.lock().is_some(),
         })
     }
@@ -347,4 +345,9 @@ impl Recovery for ChainRecovery {
     async fn apply(&self, document: &Document) -> Result<Height, String> {
         self.complete(document.clone()).await
     }
+}
+
+/// The height of the last recovery that the validator of a data directory has approved.
+pub(crate) fn promised_in(data: &std::path::Path) -> Option<Height> {
+    PromiseFile::open(data).height()
 }

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, thread, time::Duration};
 
 use cairn_archive::backup::blocks_at;
 use cairn_base::{backoff::Backoff, clock::Stopwatch};
+use cairn_chain::repair::repairable;
 use cairn_history::History;
 use cairn_ledger::{block::Block, ids::Height};
 use cairn_store::{BackupBlocks, Store, StoreError};
@@ -36,9 +37,9 @@ async fn watch_damage(node: &Node, backup: &BackupBlocks) {
     let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_MAX);
     let mut failed: Option<FailedAttempt> = None;
     loop {
-        let before = BTreeSet::from_iter(node.store.damaged());
+        let before = BTreeSet::from_iter(repairable(&*node.store));
         sleep(POLL_INTERVAL).await;
-        let damaged = &before & &BTreeSet::from_iter(node.store.damaged());
+        let damaged = &before & &BTreeSet::from_iter(repairable(&*node.store));
         if damaged.is_empty() {
             backoff.reset();
             failed = None;

@@ -66,7 +66,7 @@ pub use self::{
     error::JournalError,
     guard::{OwnSignature, SignKind, SignRefused},
     layout::JournalRecord,
-    open::Recovered,
+    open::{Recovered, Witnesses},
     simulated_disk::{DiskOperation, SimulatedDisk},
 };
 

@@ -92,7 +92,7 @@ impl Repair {
         let mut next = Height(0);
         let mut unanswered = 0;
         while unanswered < UNANSWERED_MAX {
-            let first_damaged = self.store.damaged().into_iter().find(|height| *height >= next);
+            let first_damaged = repairable(&*self.store).into_iter().find(|height| *height >= next);
             let Some(height) = first_damaged else { return };
             next = height.next();
             let watch = Stopwatch::start();
@@ -106,7 +106,7 @@ impl Repair {
             }
             // The response contains the following blocks as well, which are often damaged, too.
             let received_heights = height.0..height.0 + blocks.len() as u64;
-            let mut damaged = self.store.damaged();
+            let mut damaged = repairable(&*self.store);
             damaged.retain(|height| received_heights.contains(&height.0));
             let wanted = blocks.iter().filter(|block| damaged.contains(&block.header.height));
             // `write` takes one damaged block at a time.
@@ -206,6 +206,14 @@ impl Repair {
         }
         Progress { stored: verified, error }
     }
+}
+
+/// The damaged blocks whose validators are known: those up to the one after the tip.
+pub fn repairable(store: &dyn Store) -> Vec<Height> {
+    let next = store.tip().height.next();
+    let mut damaged = store.damaged();
+    damaged.truncate(damaged.partition_point(|height| *height <= next));
+    damaged
 }
 
 fn first_absent(store: &dyn Store) -> Option<Height> {

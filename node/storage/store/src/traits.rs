@@ -303,7 +303,8 @@ pub trait Maintenance {
     }
 
     /// Replaces a block of [`Maintenance::damaged`] by the copy of a peer, or adds a block from before the
-    /// snapshot that the store began with. The embedded store ignores other blocks. The store in TiKV writes an intact
+    /// snapshot that the store began with. The embedded store ignores other blocks, and refuses one that is beyond the
+    /// block after its tip. The store in TiKV writes an intact
     /// block again, and rejects a block above its tip.
     ///
     /// A store knows only the validators of the genesis, so it verifies the signatures of a certificate only in

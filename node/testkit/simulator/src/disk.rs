@@ -85,7 +85,7 @@ impl BadPages {
         let length = metadata.len();
         let is_replaced = |page: &BadPage| {
             page.start >= length
-                || range.start <= page.start && range.end >= length.min(page.start + PAGE_BYTES)
+                || range.start <= page.start && range.end >= page.start + PAGE_BYTES
         };
         self.0.retain(|page| page.identity != identity(metadata) || !is_replaced(page));
         let touches =

@@ -41,8 +41,16 @@ impl Federation {
     }
 
     fn flip_bit(&self, validator: usize, height: u64) {
+        self.flip_bit_at(validator, height, 600);
+    }
+
+    fn flip_bit_at(&self, validator: usize, height: u64, offset: u64) {
         let record = self.record(validator, height);
-        Harm::FlippedBit.strike(&self.ledger.nodes[validator], &record, record.bytes.start + 600);
+        Harm::FlippedBit.strike(
+            &self.ledger.nodes[validator],
+            &record,
+            record.bytes.start + offset,
+        );
     }
 
     fn doctor(&self, validator: usize) -> serde_json::Value {
@@ -92,6 +100,27 @@ fn a_block_that_all_validators_have_lost_comes_from_the_backup() {
     // One validator with the backup is enough.
     federation.ledger.nodes.iter_mut().for_each(Node::kill);
     name_backup(&federation.ledger.nodes[0]);
+    federation.go_on();
+}
+
+#[test]
+fn validators_serve_after_a_recovery_of_several_lost_blocks() {
+    run_in_simulator!();
+    let mut federation = Federation::crashed(2);
+    for validator in 0..2 {
+        (7..=9).for_each(|height| federation.flip_bit_at(validator, height, 20));
+    }
+    federation.start();
+    federation.await_height(6);
+    let admin = federation.ledger.nodes[0].admin();
+    let ledger = &federation.ledger;
+    let refusal =
+        ledger.try_run(&format!("federation recover --admin {admin} --out lost.json")).unwrap_err();
+    assert!(refusal.contains("--discard-undecided"), "{refusal}");
+    ledger.run(&format!("federation recover --admin {admin} --out lost.json --discard-undecided"));
+    ledger.each_member_runs("federation recover --sign lost.json --discard-undecided");
+    ledger.run(&format!("federation recover --apply lost.json --admin {admin}"));
+    federation.acknowledged.lock().truncate(6);
     federation.go_on();
 }
 

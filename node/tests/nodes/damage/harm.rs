@@ -103,8 +103,14 @@ impl Disks {
                 let lost = harm.lost(&target, offset);
                 let mut left = copies.clone();
                 left[at].retain(|record| !record.extent.overlaps(&lost));
-                let still_signing =
-                    signing - u64::from(are_votes_needed && lost.overlaps(&votes.extent));
+                // Among four, a validator also distrusts an unreadable page on which a further vote may be.
+                let may_hide_vote = harm == Harm::UnreadableSector
+                    && ledger.nodes.len() == 4
+                    && lost.path == votes.extent.path
+                    && (JOURNAL_RECORDS..votes.extent.bytes.end + PAGE_BYTES)
+                        .contains(&lost.bytes.start);
+                let loses_votes = may_hide_vote || are_votes_needed && lost.overlaps(&votes.extent);
+                let still_signing = signing - u64::from(loses_votes);
                 let unsaved =
                     |copies: &[Vec<BlockRecord>]| heights_after(ledger.backed_up.get(), copies);
                 let is_repairable = unsaved(&left) == unsaved(&copies)

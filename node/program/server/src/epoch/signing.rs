@@ -5,7 +5,7 @@ use std::path::Path;
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::{
-    journal::{self, Journal},
+    journal::{self, Journal, Witnesses},
     role::{Role, Signer},
 };
 use cairn_consensus::ValidatorIndex;
@@ -14,6 +14,8 @@ use cairn_keys as keys;
 use cairn_ledger::{
     federation::Federation,
     ids::{Height, PublicKey},
+    validator_set::ValidatorSet,
+    vote::is_quorum,
 };
 use cairn_store::{Findings, Store};
 
@@ -130,6 +132,12 @@ pub(crate) fn open_signing(
     Ok(signing)
 }
 
+fn witnesses(set: &ValidatorSet) -> Witnesses {
+    let total = set.total_power();
+    let can_lack_one = set.validators().iter().any(|absent| is_quorum(total - absent.power, total));
+    if can_lack_one { Witnesses::Quorum } else { Witnesses::All }
+}
+
 fn open_key_and_journal(
     data: &Path,
     history: &History,
@@ -187,7 +195,7 @@ fn open_key_and_journal(
     {
         drop(Journal::create(&journal_path, chain, key.public()).map_err(journal_failure)?);
     }
-    let opened = Journal::open(&journal_path, chain, key.public(), tip);
+    let opened = Journal::open_with(&journal_path, chain, key.public(), tip, witnesses(set));
     let (journal, recovered) = match opened {
         Ok(opened) => opened,
         Err(error) if error.may_follow() => {

@@ -7,6 +7,10 @@ use cairn_ledger::ids::Height;
 /// A validator that is further behind its peers only fetches blocks, and votes on none.
 const BLOCKS_BEHIND_MAX: u64 = 100;
 
+/// Why a validator that has approved a recovery does not vote.
+pub(crate) const PROMISED: &str =
+    "it has signed a recovery of the next block, and votes again after that block";
+
 /// The facts that decide whether a validator votes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct VotingFacts<'s> {
@@ -33,10 +37,7 @@ impl VotingFacts<'_> {
         if let Some(why) = self.no_key_because {
             Some(why.to_owned())
         } else if self.has_promised {
-            Some(
-                "it has signed a recovery of the next block, and votes again after that block"
-                    .to_owned(),
-            )
+            Some(PROMISED.to_owned())
         } else if let Some(height) = self.signs_from {
             Some(waits_because(height, self.highest_stored))
         } else if self.behind > BLOCKS_BEHIND_MAX {

@@ -263,6 +263,11 @@ pub(super) fn unchecked_generation(area: &[u8], offset: usize) -> Option<u64> {
     Reader::new("journal record", area.get(after_length..)?).u64().ok()
 }
 
+/// The same for the length of its payload.
+pub(super) fn unchecked_length(area: &[u8], offset: usize) -> Option<u32> {
+    Reader::new("journal record", area.get(offset + CHECKSUM_BYTES..)?).u32().ok()
+}
+
 /// A record with a valid checksum, whose payload is not decoded yet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RawRecord<'a> {

@@ -3,12 +3,9 @@
 //! That height is the *floor*. It is the height after the last block that was ever stored, unless the journal
 //! forbids more or is damaged. [`crate::journal`] explains slots, records and generations.
 
-use std::{fs, io, path::Path};
+use std::{fs, io, ops::Range, path::Path};
 
-use cairn_base::{
-    files::{in_file, sync_directory_of},
-    salvage::Salvaged,
-};
+use cairn_base::files::{in_file, sync_directory_of};
 use cairn_ledger::{
     ids::{ChainId, Height, PublicKey},
     planted,
@@ -20,7 +17,7 @@ use super::{
     disk::FileDisk,
     generation,
     guard::Guard,
-    layout::{Owner, RECORDS_START, Slot, SlotPage},
+    layout::{Owner, PAGE_BYTES, RECORDS_START, Slot, SlotPage},
     scan::{Scanned, read_all, scan},
 };
 
@@ -40,6 +37,15 @@ pub struct Recovered {
     pub records: Vec<JournalRecord>,
     /// Damage that was repaired, to be logged.
     pub warnings: Vec<String>,
+}
+
+/// Which peers a validator [asks for its signatures](crate::identity) before it signs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Witnesses {
+    /// A quorum, which may lack the peer that has got the last vote.
+    Quorum,
+    /// All, because a quorum needs every validator. A vote that none of them has kept has had no effect.
+    All,
 }
 
 impl Journal {
@@ -85,6 +91,17 @@ impl Journal {
         key: PublicKey,
         tip: Height,
     ) -> Result<(Self, Recovered), JournalError> {
+        Self::open_with(path, chain, key, tip, Witnesses::Quorum)
+    }
+
+    /// Does [`Journal::open`]. A height whose last vote may be unreadable stays open only with [`Witnesses::All`].
+    pub fn open_with(
+        path: &Path,
+        chain: ChainId,
+        key: PublicKey,
+        tip: Height,
+        witnesses: Witnesses,
+    ) -> Result<(Self, Recovered), JournalError> {
         let disk = FileDisk::open(path).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => JournalError::Missing { path: path.display().to_string() },
             io::ErrorKind::WouldBlock => JournalError::Locked { path: path.display().to_string() },
@@ -92,7 +109,7 @@ impl Journal {
         })?;
         let owner = Owner { chain, key };
         let (mut journal, recovered) =
-            Self::recover(Box::new(disk), owner, tip, generation::draw_secret())?;
+            Self::recover(Box::new(disk), owner, tip, witnesses, generation::draw_secret())?;
         journal.growth_bytes = Some(GROWTH_BYTES);
         Ok((journal, recovered))
     }
@@ -104,16 +121,17 @@ impl Journal {
         key: PublicKey,
         tip: Height,
     ) -> Result<(Self, Recovered), JournalError> {
-        Self::recover(disk, Owner { chain, key }, tip, generation::SECRET_MIN)
+        Self::recover(disk, Owner { chain, key }, tip, Witnesses::Quorum, generation::SECRET_MIN)
     }
 
     pub(super) fn recover(
         disk: Box<dyn Disk>,
         owner: Owner,
         tip: Height,
+        witnesses: Witnesses,
         secret_generation: u64,
     ) -> Result<(Self, Recovered), JournalError> {
-        let Salvaged { bytes: image, unreadable } = read_all(disk.as_ref())?;
+        let file = read_all(disk.as_ref())?;
         let mut warnings = Vec::new();
         let Scanned {
             mut slot,
@@ -124,14 +142,15 @@ impl Journal {
             highest_generation,
             has_secret,
             is_damaged,
+            is_gap_unreadable,
             has_header,
-        } = scan(&owner, &image, tip, &mut warnings)?;
+        } = scan(&owner, &file, tip, &mut warnings)?;
 
         let next = tip.next();
         // The journal begins a height only once the block before it is stored.
         let highest_stored_height = Height(slot.height.0.saturating_sub(1)).max(tip);
         slot.floor = slot.floor.max(next);
-        if is_damaged {
+        if is_damaged || (is_gap_unreadable && witnesses == Witnesses::Quorum) {
             warnings.push(format!(
                 "SIGN_STATE_CORRUPT: records of height {} are damaged; nothing is signed at that height",
                 slot.height
@@ -168,10 +187,6 @@ impl Journal {
         // The bytes may be in the page cache only. They must be durable before anything depends on them, and
         // before the other slot is written.
         journal.sync_disk()?;
-        // A write of a whole page makes it readable again. The scan has seen zeros there.
-        for page in unreadable {
-            journal.write_zeros(page.start, page.end - page.start)?;
-        }
         if !has_header {
             journal.write(0, &owner.encode_header())?;
         }
@@ -187,7 +202,9 @@ impl Journal {
             // The new slot stores the raised floor. A later start could not compute it again, because the next records
             // overwrite the damaged ones.
             journal.begin_generation(journal.slot.height.max(next))?;
-        } else if stale_end > end {
+        }
+        journal.mend_pages(&file.unreadable)?;
+        if can_replay && stale_end > end {
             // Whole records after a torn one are erased. A new record could end exactly where one of them begins, and
             // the next start would then replay a record that this one has dropped.
             journal.write_zeros(RECORDS_START + end, stale_end - end)?;
@@ -199,6 +216,16 @@ impl Journal {
         assert!(journal.height() > tip, "an open journal is ahead of the store");
         assert_eq!(journal.may_sign_from(), may_sign_from, "the caller gets the journal's floor");
         Ok((journal, Recovered { may_sign_from, highest_stored_height, records, warnings }))
+    }
+
+    /// Makes the unreadable pages of the records readable again, with the zeros that the scan has seen there. A floor
+    /// that they have raised is durable first.
+    fn mend_pages(&mut self, unreadable: &[Range<u64>]) -> Result<(), JournalError> {
+        if !unreadable.is_empty() {
+            self.sync_disk()?;
+        }
+        let mut pages = unreadable.iter().filter(|page| page.start >= RECORDS_START);
+        pages.try_for_each(|page| self.write_zeros(page.start, PAGE_BYTES))
     }
 
     /// Writes the header and both slots of an empty journal, durably.

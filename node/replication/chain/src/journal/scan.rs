@@ -13,7 +13,7 @@ use super::{
     generation,
     layout::{
         ALIGN, JournalRecord, Owner, PAGE_BYTES, RECORD_HEADER_BYTES, RECORDS_START, Slot,
-        SlotPage, unchecked_generation,
+        SlotPage, unchecked_generation, unchecked_length,
     },
 };
 
@@ -35,6 +35,9 @@ pub(super) struct Scanned {
     pub(super) has_secret: bool,
     /// Whether a record that was synced cannot be read.
     pub(super) is_damaged: bool,
+    /// Whether the disk cannot read the place at which a further record would be. If a crash has also lost the slot
+    /// that attests it, such a record may have been synced.
+    pub(super) is_gap_unreadable: bool,
     /// Whether the header is intact.
     pub(super) has_header: bool,
 }
@@ -50,13 +53,14 @@ pub(super) fn read_all(disk: &dyn Disk) -> Result<Salvaged, JournalError> {
         .map_err(JournalError::io("reading"))
 }
 
-/// Reads the newest slot and its records from `image`, which is the whole file. `tip` is that of the store.
+/// Reads the newest slot and its records from the whole file. `tip` is that of the store.
 pub(super) fn scan(
     owner: &Owner,
-    image: &[u8],
+    file: &Salvaged,
     tip: Height,
     warnings: &mut Vec<String>,
 ) -> Result<Scanned, JournalError> {
+    let image = &file.bytes[..];
     let has_header = check_header(owner, image, warnings)?;
     let (mut slot, slot_page) = read_newest_slot(owner, image, warnings)?;
     let area = image.get(RECORDS_START as usize..).unwrap_or_default();
@@ -84,6 +88,8 @@ pub(super) fn scan(
         }
         end = raw.end;
     }
+
+    let is_gap_unreadable = is_unreadable_at(file, end, slot.generation);
 
     // Whole records may follow the gap. Their stamps show whether the bytes of the gap were synced. Their signatures are
     // not needed: if the gap is torn, none of them was sent, and if it is damaged, their height is closed.
@@ -136,8 +142,19 @@ pub(super) fn scan(
         highest_generation,
         has_secret,
         is_damaged,
+        is_gap_unreadable,
         has_header,
     })
+}
+
+/// Whether a page is unreadable that a record of a generation at this offset would have.
+fn is_unreadable_at(file: &Salvaged, offset: usize, generation: u64) -> bool {
+    let area = file.bytes.get(RECORDS_START as usize..).unwrap_or_default();
+    let has_begun = unchecked_generation(area, offset) == Some(generation);
+    let payload_bytes = unchecked_length(area, offset).filter(|_| has_begun).unwrap_or(0);
+    let start = RECORDS_START + offset as u64;
+    let end = start + RECORD_HEADER_BYTES as u64 + u64::from(payload_bytes);
+    file.unreadable.iter().any(|page| page.start < end && start < page.end)
 }
 
 /// Returns whether the header is intact. A damaged one is no loss if both slots are, because their checksums prove the

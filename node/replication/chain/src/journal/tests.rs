@@ -254,7 +254,8 @@ fn without_a_secret_a_forged_record_closes_one_height_and_chooses_no_generation(
         let stamp = Stamp { generation: forged_generation, height, synced_bytes: 8 };
         let disk = Box::new(with_forged_record(stamp, 2));
         let secret = generation::SECRET_MIN + 1234;
-        let (journal, recovered) = Journal::recover(disk, owner, Height(1), secret).unwrap();
+        let (journal, recovered) =
+            Journal::recover(disk, owner, Height(1), Witnesses::Quorum, secret).unwrap();
         assert_eq!(recovered.may_sign_from, Height(3), "height {height}");
         assert!(journal.slot.generation > forged_generation + 1234);
     }
@@ -355,6 +356,43 @@ fn a_store_that_lost_blocks_costs_no_record_and_reopens_no_height() {
         }
         assert!(journal.check(&sign(SignKind::Prevote, 4, 2, 99)).is_err(), "a second vote");
         assert_eq!(journal.check(&sign(SignKind::Prevote, 4, 9, 1)), Ok(()));
+    }
+}
+
+/// A disk that cannot read the first page of the records.
+struct BadPage(SimulatedDisk);
+
+impl Disk for BadPage {
+    fn read_at(&self, offset: u64, bytes: &mut [u8]) -> std::io::Result<()> {
+        let has_page = (offset..offset + bytes.len() as u64).contains(&RECORDS_START);
+        if has_page { Err(rustix::io::Errno::IO.into()) } else { self.0.read_at(offset, bytes) }
+    }
+
+    fn write_at(&mut self, offset: u64, bytes: &[u8]) -> std::io::Result<()> {
+        self.0.write_at(offset, bytes)
+    }
+
+    fn sync(&mut self) -> std::io::Result<()> {
+        self.0.sync()
+    }
+
+    fn len(&self) -> std::io::Result<u64> {
+        self.0.len()
+    }
+}
+
+#[test]
+fn an_unreadable_vote_that_no_slot_attests_closes_its_height_unless_all_peers_are_asked() {
+    for (witnesses, first) in [(Witnesses::Quorum, 2), (Witnesses::All, 1)] {
+        let (disk, mut journal) = new();
+        journal.append(b"vote", Some(sign(SignKind::Prevote, 1, 0, 1))).unwrap();
+        journal.sync().unwrap();
+        disk.crash(|| false);
+        let owner = Owner { chain: CHAIN, key: KEY };
+        let bad = Box::new(BadPage(disk.clone()));
+        Journal::recover(bad, owner, Height(0), witnesses, generation::SECRET_MIN).unwrap();
+        disk.crash(|| false);
+        assert_eq!(open(&disk, 0).1.may_sign_from, Height(first), "{witnesses:?}");
     }
 }
 

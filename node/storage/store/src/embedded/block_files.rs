@@ -258,9 +258,8 @@ impl BlockFiles {
         // The block must fit between its stored neighbours, as far as these can be read. Its certificate proves it in
         // any case. From protocol 2 on, that proof is the duty of the caller of `Maintenance::repair`.
         let tip = tip();
-        let stored_id = self.id_of(height, &tip);
-        // The caller knows the validators only up to the block after the tip, so the next block must prove a later one.
-        if stored_id.is_none() && height > tip.height.next() {
+        // The caller knows the validators only up to the block after the tip.
+        if height > tip.height.next() {
             return Err(StoreError::Unreachable(format!(
                 "block {height} waits for the blocks before it"
             )));
@@ -268,7 +267,7 @@ impl BlockFiles {
         let parent_height = Height(height.0 - 1);
         let stored_parent =
             self.read_header(parent_height).ok().flatten().map(|header| header.id());
-        check_same_id(height, stored_id, block.header.id())?;
+        check_same_id(height, self.id_of(height, &tip), block.header.id())?;
         check_same_id(parent_height, stored_parent, block.header.parent)?;
         let payload = self.pack(block);
         let _rewriting = self.rewriting();

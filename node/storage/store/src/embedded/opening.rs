@@ -293,7 +293,8 @@ impl Opening<'_> {
         }
         let mut dropped = Heights::default();
         dropped.insert_all(head.tip.height.next()..pruned_before_reset.next());
-        let is_kept = |height: &Height| *height > *pruned_to && !dropped.contains(*height);
+        let kept = pruned_to.next()..=log.height();
+        let is_kept = |height: &Height| kept.contains(height) && !dropped.contains(*height);
         let lacking = Vec::from_iter(damaged.into_iter().chain(missing.iter()).filter(is_kept));
         // If the store began with a snapshot, a lacking block before that is absent: it was never fetched. The block of
         // the snapshot itself counts as damaged instead, because it may be the tip. A validator starts if its tip is

@@ -148,7 +148,12 @@ impl Replay<'_> {
             let next = index.height().next();
             let to = Height(next.0 + CHUNK_BLOCKS - 1).min(log.height());
             for (height, parsed) in (next.0..).map(Height).zip(self.blocks.parse_range(next, to)) {
-                match parsed.and_then(|parsed| self.check_follows(&index, parsed)) {
+                match parsed {
+                    // If the file `places` is lost, the scan finds the records of an abandoned branch again.
+                    Ok(block) if self.on_damage.has_peers() && !follows(&block.header, &index) => {
+                        log.truncate(index.height());
+                        break;
+                    }
                     Ok(ParsedBlock { header, rows }) => {
                         let with_past = |state: &StateHash| self.compute_past(state, height);
                         let origin = self.blocks.origin();
@@ -171,16 +176,6 @@ impl Replay<'_> {
             index.flush_above(self.limits.replay_weight())?;
         }
         self.finish(index, state)
-    }
-
-    /// Fails for a block that is not the child of the index's last block. If the file `places` is lost, the scan finds
-    /// the records of an abandoned branch again.
-    fn check_follows(&self, index: &Index, block: ParsedBlock) -> Result<ParsedBlock, StoreError> {
-        let Header { height, parent, .. } = block.header;
-        if height > Height(1) && parent != index.progress(|progress| progress.block) {
-            return Err(self.blocks.diverged(height, "does not follow from the block before it"));
-        }
-        Ok(block)
     }
 
     /// From protocol 4 on, the hash of the state also covers the earlier blocks, its [`past`]. This adds them to the
@@ -233,4 +228,9 @@ impl Replay<'_> {
         }
         Ok(block.header)
     }
+}
+
+/// Whether a block is the child of the index's last block. The replay itself checks the first block.
+fn follows(header: &Header, index: &Index) -> bool {
+    header.height == Height(1) || header.parent == index.progress(|progress| progress.block)
 }

@@ -6,6 +6,7 @@
 use cairn_ledger::{
     block::{Block, Header},
     ids::Height,
+    recovery::is_recovery,
 };
 
 use super::BlockFiles;
@@ -15,7 +16,7 @@ impl BlockFiles {
     /// Stores the block after the tip durably.
     pub(in crate::embedded) fn store_next(&self, block: &Block) -> Result<(), StoreError> {
         let header = &block.header;
-        if self.contradicts(header) == Some(true) {
+        if self.contradicts(header).unwrap_or_else(|| self.is_abandoned_by(header)) {
             self.abandon_from(header.height);
         }
         self.store(block)
@@ -85,14 +86,30 @@ impl BlockFiles {
         if let Some(differs) = self.contradicts(decided) {
             return Ok(!differs);
         }
-        let earlier = (tip.next().0..decided.height.0.min(self.log.height().next().0)).map(Height);
-        let Some(own) = earlier.rev().find_map(|height| self.written_header(height)) else {
+        let later = (tip.next().0..=self.log.height().0).map(Height);
+        let Some(own) = later.rev().find_map(|height| self.written_header(height)) else {
             return Ok(false);
         };
         if own.height.next() == decided.height {
             return Ok(own.id() == decided.parent);
         }
+        let (earlier, later) =
+            if own.height < decided.height { (&own, decided) } else { (decided, &own) };
+        if !is_recovery(earlier) && has_no_recovery_since(later, earlier) {
+            return Ok(true);
+        }
         Ok(tree.id(decided.height)? == Some(decided.id()) && tree.id(own.height)? == Some(own.id()))
+    }
+
+    /// Whether a block is a recovery that the later blocks do not know. The store may also have had that recovery, and
+    /// lost it together with the next block.
+    fn is_abandoned_by(&self, decided: &Header) -> bool {
+        if !is_recovery(decided) || decided.height > self.log.height() {
+            return false;
+        }
+        let mut later = (decided.height.next().0..=self.log.height().0).map(Height);
+        let own = later.find_map(|height| self.written_header(height));
+        own.is_none_or(|own| has_no_recovery_since(&own, decided))
     }
 
     /// Records no damage. `None` if the log lacks the header, or cannot read it.
@@ -109,5 +126,16 @@ impl BlockFiles {
         tracing::warn!(target: "cairn_node::store::embedded", height = first.0, to = last.0, "the chain goes on without the blocks behind a damaged one");
         self.log.truncate(Height(first.0 - 1));
         self.damage().forget_from(first);
+    }
+}
+
+/// Whether the chain of `later` has had the same recoveries as that before `earlier`. Only a recovery begins a branch.
+/// Before protocol 3, any change of the federation may be one.
+fn has_no_recovery_since(later: &Header, earlier: &Header) -> bool {
+    let Some(link) = &later.federation else { return true };
+    let earlier_lineage = earlier.federation.as_ref().and_then(|link| link.lineage);
+    match (link.lineage, earlier_lineage) {
+        (Some(later), Some(earlier)) => later.recoveries == earlier.recoveries,
+        _ => link.changed < earlier.height,
     }
 }

@@ -45,7 +45,7 @@ fn later_blocks_outlast_restarts_and_erasures_and_are_not_written_twice() {
 }
 
 #[test]
-fn a_later_block_is_repaired_only_if_the_tip_or_the_next_block_vouches_for_it() {
+fn a_later_block_is_repaired_only_when_it_follows_the_tip() {
     let (scratch, scenario) = damaged_at(&[1, 3, 4]);
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     store.scrub().unwrap();
@@ -71,7 +71,7 @@ fn another_block_at_the_damaged_height_abandons_the_later_ones() {
     // Without the places, the scan finds the abandoned records again.
     keep_only_blocks(&scratch.0);
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
-    assert_eq!(store.tip().block, other.header.id());
+    assert_eq!((store.tip().block, store.last_written()), (other.header.id(), Height(2)));
     let next = scenario.federation.commit(&*store, &[]);
     assert_eq!((store.last_written(), written(&store, 3)), (Height(3), Some(next)));
 }
@@ -87,4 +87,19 @@ fn a_snapshot_keeps_the_blocks_on_both_sides() {
     assert_eq!((store.first_absent(), store.absent_count()), (Some(Height(1)), 1));
     assert_eq!(written(&store, 4).as_ref(), Some(&scenario.blocks[3]));
     super::joining::complete(&store, &scenario);
+}
+
+#[test]
+fn a_snapshot_far_ahead_keeps_the_later_blocks() {
+    let (intact, _) = stored_scenario();
+    let (scratch, mut scenario) = damaged_at(&[1]);
+    let source = open(&intact.0, &scenario.federation).unwrap();
+    for _ in 0..3 {
+        scenario.blocks.push(scenario.federation.commit(&source, &[]));
+    }
+    let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
+    let root = scenario.blocks[6].header.state_root;
+    store.install_all(&scenario.blocks[5], root, snapshot_of(&source, 6).into_iter()).unwrap();
+    assert_eq!(store.absent_count(), 2, "blocks 1 and 5");
+    assert_eq!(written(&store, 3).as_ref(), Some(&scenario.blocks[2]));
 }
