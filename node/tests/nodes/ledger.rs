@@ -166,6 +166,14 @@ impl Ledger {
         }
     }
 
+    /// Recovers the chain with the signatures of all members.
+    pub(crate) fn recover(&self, flags: &str) {
+        let admin = self.nodes[0].admin();
+        self.run(&format!("federation recover --admin {admin}{flags}"));
+        self.each_member_runs(&format!("federation recover sign recovery.json{flags}"));
+        self.run(&format!("federation recover apply recovery.json --admin {admin}"));
+    }
+
     /// Continues the backup from all nodes, and verifies it. Returns its height.
     pub(crate) fn back_up(&self) -> u64 {
         let admins: Vec<_> = self.nodes.iter().map(Node::admin).collect();

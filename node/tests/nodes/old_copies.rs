@@ -123,7 +123,7 @@ fn a_recovery_gives_up_the_blocks_of_a_damaged_backup_only_on_request() {
     let line = format!("federation recover --admin {}", ledger.nodes[0].admin());
     let refused = ledger.try_run(&line).unwrap_err();
     assert!(refused.contains("--discard-undecided"), "{refused}");
-    recover(&ledger, " --discard-undecided");
+    ledger.recover(" --discard-undecided");
     write(&ledger, "after the recovery");
 }
 
@@ -151,7 +151,7 @@ fn a_restore_to_an_earlier_block_stays_there_and_is_recovered() {
     ledger.restore(0, " --to-height 1");
     ledger.nodes[0].start();
     wait_ms(LONG_WAIT_MS);
-    recover(&ledger, "");
+    ledger.recover("");
     for name in ["after the recovery", "after a restart", "beyond the backup's end"] {
         write(&ledger, name);
         wait_ms(5000);
@@ -242,13 +242,6 @@ fn forge_last_signature(file: &Path) {
     *records.iter_mut().nth_back(20).unwrap() ^= 1;
     let mut packed = GzEncoder::new(&*records, Compression::fast());
     std::io::copy(&mut packed, &mut fs::File::create(file).unwrap()).unwrap();
-}
-
-fn recover(ledger: &Ledger, flags: &str) {
-    let admin = ledger.nodes[0].admin();
-    ledger.run(&format!("federation recover --admin {admin}{flags}"));
-    ledger.run(&format!("federation recover sign recovery.json --key alice/member.key{flags}"));
-    ledger.run(&format!("federation recover apply recovery.json --admin {admin}"));
 }
 
 fn copy(from: &Path, to: &Path) {

@@ -112,14 +112,10 @@ fn validators_serve_after_a_recovery_of_several_lost_blocks() {
     }
     federation.start();
     federation.await_height(6);
-    let admin = federation.ledger.nodes[0].admin();
-    let ledger = &federation.ledger;
-    let refusal =
-        ledger.try_run(&format!("federation recover --admin {admin} --out lost.json")).unwrap_err();
+    let line = format!("federation recover --admin {}", federation.ledger.nodes[0].admin());
+    let refusal = federation.ledger.try_run(&line).unwrap_err();
     assert!(refusal.contains("--discard-undecided"), "{refusal}");
-    ledger.run(&format!("federation recover --admin {admin} --out lost.json --discard-undecided"));
-    ledger.each_member_runs("federation recover --sign lost.json --discard-undecided");
-    ledger.run(&format!("federation recover --apply lost.json --admin {admin}"));
+    federation.ledger.recover(" --discard-undecided");
     federation.acknowledged.lock().truncate(6);
     federation.go_on();
 }

@@ -36,6 +36,10 @@ pub(super) const INDEX: &str = "index";
 /// The value of `pruned_before_reset` for a store that is not recovering from a reset.
 pub(super) const NO_RESET: Height = Height(0);
 
+/// Missing blocks are listed as damaged up to so far above the tip. A store that began with a snapshot and has lost its
+/// index lacks millions, which the chain fetches anyway.
+const LATER_LISTED_MAX: u64 = 4096;
+
 /// The files of a store, and the state after its last block.
 pub(super) struct Opened {
     pub(super) blocks: BlockFiles,
@@ -293,7 +297,8 @@ impl Opening<'_> {
         }
         let mut dropped = Heights::default();
         dropped.insert_all(head.tip.height.next()..pruned_before_reset.next());
-        let kept = pruned_to.next()..=log.height();
+        let kept =
+            pruned_to.next()..=log.height().min(Height(head.tip.height.0 + LATER_LISTED_MAX));
         let is_kept = |height: &Height| kept.contains(height) && !dropped.contains(*height);
         let lacking = Vec::from_iter(damaged.into_iter().chain(missing.iter()).filter(is_kept));
         // If the store began with a snapshot, a lacking block before that is absent: it was never fetched. The block of

@@ -191,7 +191,8 @@ impl Scrub {
                 // found below.
                 let _ = open_uncached(&segment_path(self.blocks.directory(), span.segment));
             }
-            if self.blocks.damage().absent.contains(height) {
+            let is_awaited = !span.has_record() && height > self.index.height();
+            if is_awaited || self.blocks.damage().absent.contains(height) {
                 continue;
             }
             let bytes = match self.blocks.log().read(height) {

@@ -23,13 +23,14 @@ fn recover(store: &Arc<Embedded>, scenario: &Scenario) {
             assert!(matches!(error, StoreError::Damaged { .. }), "{error}");
         }
     }
-    for height in store.damaged() {
+    for height in store.damaged().into_iter().filter(|height| *height <= store.tip().height.next())
+    {
         store.repair(&scenario.blocks[usize::try_from(height.0 - 1).unwrap()]).unwrap();
     }
-    assert_eq!(store.damaged(), []);
     for block in &scenario.blocks[usize::try_from(retrying.tip().height.0).unwrap()..] {
         assert_eq!(scenario.federation.commit(&retrying, &block.body), *block);
     }
+    assert_eq!(store.damaged(), []);
     scenario.check(&retrying);
 }
 

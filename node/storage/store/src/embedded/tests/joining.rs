@@ -33,7 +33,9 @@ pub(super) fn joined(
 
 /// Does what a validator does with the blocks of its peers, and checks all reads.
 pub(super) fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
-    while let Some(height) = store.first_absent().or(store.damaged().first().copied()) {
+    let first_damaged =
+        || store.damaged().first().copied().filter(|height| *height <= store.tip().height);
+    while let Some(height) = store.first_absent().or_else(first_damaged) {
         store.repair(&scenario.blocks[usize::try_from(height.0 - 1).unwrap()]).unwrap();
     }
     let retrying = RetryingStore::new(Arc::clone(store) as Arc<dyn Store>);
