@@ -114,6 +114,20 @@ fn a_validator_waits_for_a_block_that_is_damaged_in_the_backup() {
 }
 
 #[test]
+fn a_validator_waits_for_later_blocks_that_only_the_manifest_shows() {
+    run_in_simulator!();
+    let (mut ledger, _) = behind_the_backup(&["alice"]);
+    for file in files_below(&ledger.directory.join("backup/blocks")) {
+        fs::write(&file, vec![0; fs::read(&file).unwrap().len()]).unwrap();
+    }
+    ledger.nodes[0].start();
+    stays_in_conflict(&mut ledger, "is damaged or out of reach");
+    ledger.nodes[0].start();
+    ledger.recover(" --discard-undecided");
+    write(&ledger, "after the recovery");
+}
+
+#[test]
 fn a_recovery_gives_up_the_blocks_of_a_damaged_backup_only_on_request() {
     run_in_simulator!();
     let (mut ledger, _) = behind_the_backup(&["alice"]);

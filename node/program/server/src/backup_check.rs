@@ -9,6 +9,7 @@
 //! | ends with one of its blocks, is empty, or is of another chain | signs |
 //! | has later blocks | takes them from its peers, or else from the backup, and then signs |
 //! | has later blocks, and lacks the next one | signs nothing until it has them |
+//! | lists later blocks that cannot be read | the same, unless the others are a quorum without it |
 //! | has another decided block at one of its heights | signs nothing in this epoch, unless a recovery chose its branch |
 //! | cannot be read, or claims blocks without a valid certificate | signs after [`RESULT_WITHIN`], and compares again |
 //!
@@ -44,6 +45,9 @@ const MANIFEST_WITHIN: Duration = Duration::from_secs(1);
 /// How long a validator without evidence waits for a result. An outage of the backup, or a lie in it, costs each start
 /// this time.
 const RESULT_WITHIN: Duration = Duration::from_secs(30);
+
+/// The least time that a comparison gets, so that the last one before the end of [`RESULT_WITHIN`] has a result.
+const ATTEMPT_MIN: Duration = Duration::from_secs(5);
 
 /// The interval at which the pruner's last manifest is looked at, and the first pause after a failure.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -115,7 +119,9 @@ pub(crate) async fn examine(config: &Config, node: &OpenedNode) -> BackupStandin
     let comparison = Comparison::new(place, &node.genesis, store, Arc::clone(&node.history));
     match timeout(RESULT_WITHIN, comparison.compare()).await {
         Ok(Ok(Evidence::Later(later))) if later.has_next => BackupStanding::Behind,
-        Ok(Ok(Evidence::Later(_))) => BackupStanding::Lacks(node.store.tip().height.next()),
+        Ok(Ok(Evidence::Later(_)) | Err(Inconclusive::Listed { .. })) => {
+            BackupStanding::Lacks(node.store.tip().height.next())
+        }
         Ok(Ok(Evidence::Forked(height))) => BackupStanding::Forked(height),
         Ok(Ok(Evidence::Abandoned(height))) => BackupStanding::Abandoned(height),
         Ok(Ok(Evidence::Nothing) | Err(_)) | Err(_) => BackupStanding::Clear,
@@ -177,6 +183,7 @@ impl BackupCheck {
             chain,
             status,
             proven: Height(0),
+            listed: Height(0),
             unchecked_since: Stopwatch::start(),
             logged: None,
         };
@@ -190,6 +197,8 @@ struct CheckTask {
     status: watch::Receiver<NodeStatus>,
     /// The highest block whose certificate the backup has shown. No outage or later manifest takes it back.
     proven: Height,
+    /// The last block that the manifest lists and that could not be read.
+    listed: Height,
     /// Counts while the standing is [`BackupStanding::Unchecked`].
     unchecked_since: Stopwatch,
     /// The last failure that was logged.
@@ -213,6 +222,7 @@ impl CheckTask {
                 }
                 Ok(Evidence::Nothing) => {
                     judged = end;
+                    self.listed = Height(0);
                     self.release();
                     None
                 }
@@ -244,7 +254,7 @@ impl CheckTask {
         let mut comparing = pin!(self.check.comparison.compare());
         if self.standing() == BackupStanding::Unchecked {
             let left = RESULT_WITHIN.saturating_sub(self.unchecked_since.elapsed());
-            if let Ok(result) = timeout(left, &mut comparing).await {
+            if let Ok(result) = timeout(left.max(ATTEMPT_MIN), &mut comparing).await {
                 return result;
             }
             self.release_unchecked();
@@ -314,7 +324,12 @@ impl CheckTask {
             tracing::warn!(target: LOG_TARGET, why, "the backup cannot be compared with the blocks here");
         }
         let tip = self.tip();
-        if tip < self.proven {
+        if let Inconclusive::Listed { last, .. } = failure {
+            self.listed = *last;
+        }
+        // A validator that signs already is no old copy. Nor does a vote make a fork that the others can do without.
+        let may_fork = self.standing() != BackupStanding::Clear && !self.status.borrow().quorum;
+        if tip < self.proven || (tip < self.listed && may_fork) {
             self.check.standing.send_replace(BackupStanding::Lacks(tip.next()));
             self.check.query.reaches(tip.next(), pause).await;
             return;
@@ -325,10 +340,10 @@ impl CheckTask {
             _ => self.set_unchecked(),
         }
         let left = RESULT_WITHIN.saturating_sub(self.unchecked_since.elapsed());
-        sleep(pause.min(left)).await;
-        if left <= pause {
-            self.release_unchecked();
+        if left.is_zero() {
+            return self.release_unchecked();
         }
+        sleep(pause.min(left)).await;
     }
 
     /// Ends the signing for the rest of the epoch.

@@ -1,4 +1,5 @@
-//! Compares a store with its backup. The manifest only says where to look: the evidence is a certificate.
+//! Compares a store with its backup. The evidence is a certificate. The manifest says where to look, and its word
+//! counts only while the blocks that it lists cannot be read.
 
 use std::{path::PathBuf, sync::Arc, thread};
 
@@ -57,6 +58,9 @@ pub(super) enum Inconclusive {
     Manifest(#[from] Error),
     #[error("{0}")]
     Unreadable(String),
+    /// The manifest lists blocks after the store's last one, up to `last`, and they cannot be read.
+    #[error("{why}")]
+    Listed { last: Height, why: String },
     #[error("its block {0} is not proven to be decided on this chain")]
     Unproven(Height),
 }
@@ -137,8 +141,28 @@ impl Comparison {
         let has_next = next.is_ok();
         let has_last = end.height > tip.height.next()
             && self.block(end.height).await.is_ok_and(|last| self.verify(&last).is_ok());
-        let proven = if has_last { end.height } else { next.map(|()| tip.height.next())? };
+        let proven = match next {
+            _ if has_last => end.height,
+            Ok(()) => tip.height.next(),
+            Err(Inconclusive::Unreadable(why)) if self.has_last_recovery().await => {
+                return Err(Inconclusive::Listed { last: end.height, why });
+            }
+            Err(why) => return Err(why),
+        };
         Ok(Evidence::Later(LaterBlocks { proven, claimed: end.height, has_next }))
+    }
+
+    /// Whether the backup has the last recovery of this chain, if there is one. Otherwise that recovery may have
+    /// abandoned the backup's later blocks.
+    async fn has_last_recovery(&self) -> bool {
+        let height = self.last_recovery();
+        if height == Height(0) {
+            return true;
+        }
+        let own = self.history.copy(height);
+        self.block(height)
+            .await
+            .is_ok_and(|block| own.is_some_and(|own| own.header == block.header))
     }
 
     /// Judges the first block in which the two chains differ, up to `last`.
