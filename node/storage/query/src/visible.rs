@@ -67,6 +67,10 @@ impl StoreReader for VisibleStore {
         self.store.block(height)?.map(|block| self.hide_erased(block)).transpose()
     }
 
+    fn written_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        self.store.written_block(height)?.map(|block| self.hide_erased(block)).transpose()
+    }
+
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         self.store.block_to_index(height)?.map(|block| self.hide_erased(block)).transpose()
     }
@@ -97,6 +101,7 @@ impl StoreReader for VisibleStore {
         fn tip() -> Tip;
         fn tip_and_state() -> TipAndState;
         fn tips() -> watch::Receiver<Height>;
+        fn last_written() -> Height;
         fn block_tree() -> Arc<BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
         fn header(height: Height) -> Result<Option<Header>, StoreError>;

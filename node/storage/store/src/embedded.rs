@@ -315,6 +315,10 @@ impl Maintenance for Embedded {
         if is_stored { self.index.add_earlier(block) } else { Ok(()) }
     }
 
+    fn find_forgotten(&self, to: Height) -> Result<(), StoreError> {
+        self.blocks.take_forgotten(to, self.index.header_at(self.index.height()).as_ref())
+    }
+
     fn first_unindexed(&self) -> Option<Height> {
         self.index.first_unindexed()
     }

@@ -326,6 +326,15 @@ pub trait Maintenance {
         blocks.iter().try_for_each(|block| self.repair(block))
     }
 
+    /// Looks for blocks up to a height that were stored once, and are beyond [`StoreReader::last_written`]. Earlier
+    /// versions forget those behind a damaged block, and leave their records in the files. Call it before any commit.
+    ///
+    /// # Errors
+    /// When the files cannot be read.
+    fn find_forgotten(&self, _to: Height) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// Treats an intact block as damaged, because a transaction in it is marked as erased without proof. That lasts
     /// until the block is repaired or the store is opened again. Its header can still be read.
     fn distrust(&self, _height: Height) {}

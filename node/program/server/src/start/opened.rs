@@ -125,6 +125,9 @@ impl OpenedNode {
         adopt_spare_key(&config.data, &self.history, self.role)?;
         set_aside_replaced_key(&config.data, self.history.tip().record(), findings)?;
         let signing = open_signing(&config.data, &self.history, self.role, &*self.store, findings)?;
+        if self.has_peers && signing.highest_stored_height > self.store.last_written() {
+            self.store.find_forgotten(signing.highest_stored_height).map_err(store_failure)?;
+        }
         match signing.role {
             Role::Voter(..) if self.has_peers && signing.highest_stored_height > tip => {
                 // Ignore errors: its journal keeps it from answering.

@@ -49,6 +49,26 @@ impl BlockFiles {
         self.store(last)
     }
 
+    /// See [`crate::Maintenance::find_forgotten`]. The records of a branch that a recovery has abandoned stay forgotten.
+    pub(in crate::embedded) fn take_forgotten(
+        &self,
+        to: Height,
+        tip: Option<&Header>,
+    ) -> Result<(), StoreError> {
+        let _rewriting = self.rewriting();
+        let end = self.log.height();
+        self.log.find_after_end(to)?;
+        let mut found = (end.next().0..=self.log.height().0).map(Height);
+        let first = found.find_map(|height| self.written_header(height));
+        let continues = |first: Header| {
+            tip.is_none_or(|tip| !is_recovery(tip) && has_no_recovery_since(&first, tip))
+        };
+        if !first.is_some_and(continues) {
+            self.log.truncate(end);
+        }
+        Ok(())
+    }
+
     fn store(&self, block: &Block) -> Result<(), StoreError> {
         let height = block.header.height;
         if height > self.log.height() {

@@ -23,6 +23,9 @@ use super::{
 };
 use crate::{StoreError, embedded::heights::Heights, files::io_error};
 
+/// Forgotten records are looked for in so many segments. They hold several times the blocks that an index can lack.
+const SEARCHED_SEGMENTS: usize = 8;
+
 /// The segments of a log.
 #[derive(Clone, Copy)]
 pub(super) struct Segments<'a> {
@@ -246,6 +249,24 @@ impl Segments<'_> {
 impl Log {
     pub(super) fn segments(&self) -> Segments<'_> {
         Segments { directory: &self.directory, framing: &self.framing }
+    }
+
+    /// Extends the log by the records of later blocks, up to a height, that lie in its last segments.
+    pub(in crate::embedded) fn find_after_end(&self, to: Height) -> Result<(), StoreError> {
+        let _moving = self.moving.lock();
+        let mut records = BTreeMap::new();
+        for (segment, length) in
+            segment_lengths(&self.directory)?.into_iter().rev().take(SEARCHED_SEGMENTS).rev()
+        {
+            records.extend(self.segments().walk(segment, length)?);
+        }
+        let places = &mut *self.places.write();
+        for (height, span) in records.split_off(&places.height().next()).range(..=to) {
+            places.set(*height, *span);
+        }
+        // Ignore errors: the next start searches again.
+        let _ = places.save();
+        Ok(())
     }
 
     /// Reads the places. `read` returns `None` if it meets a damaged entry, and is then repeated once after a repair.

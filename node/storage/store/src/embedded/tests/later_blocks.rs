@@ -103,3 +103,20 @@ fn a_snapshot_far_ahead_keeps_the_later_blocks() {
     assert_eq!(store.absent_count(), 2, "blocks 1 and 5");
     assert_eq!(written(&store, 3).as_ref(), Some(&scenario.blocks[2]));
 }
+
+#[test]
+fn blocks_that_an_earlier_version_has_forgotten_are_found_again() {
+    let (scratch, scenario) = damaged_at(&[2]);
+    let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
+    store.blocks.log().truncate(Height(1));
+    scenario.federation.commit(&*store, &scenario.blocks[1].body);
+    store.stop();
+    drop(store);
+    let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
+    assert_eq!(store.last_written(), Height(2));
+    store.find_forgotten(Height(4)).unwrap();
+    assert_eq!(written(&store, 4).as_ref(), Some(&scenario.blocks[3]));
+    store.stop();
+    drop(store);
+    scenario.check(&open(&scratch.0, &scenario.federation).unwrap());
+}
