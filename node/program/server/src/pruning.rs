@@ -111,7 +111,10 @@ pub(crate) async fn run(
             })
         });
         scarce_rounds = if is_next_scarce { scarce_rounds + 1 } else { 0 };
-        if takes_snapshots && scarce_rounds >= SCARCE_ROUNDS_MAX {
+        // The others have executed a block that no validator sends, so only their state leads past it.
+        let is_next_lost = stuck_rounds >= STUCK_ROUNDS_WITH_OFFER_MAX
+            && node.store.damaged().contains(&tip.next());
+        if takes_snapshots && (scarce_rounds >= SCARCE_ROUNDS_MAX || is_next_lost) {
             wants_snapshot.store(true, Ordering::Relaxed);
             return;
         }

@@ -42,6 +42,9 @@ const STEP_EVERY: Duration = Duration::from_secs(5);
 /// A start waits for its first round at most so long, because a node in trouble may have none.
 const FIRST_ROUND_WITHIN: Duration = Duration::from_secs(5);
 
+/// Peers that have a damaged block send it within seconds, also after a restart of all.
+const REPAIRED_WITHIN: Duration = Duration::from_secs(30);
+
 /// What to do about a node that lacks blocks, and can get them from no validator.
 const REMEDY: &str = "move its data directory away and restore a backup, on one validator at a time, or name a backup with these blocks in `retention`";
 
@@ -100,6 +103,8 @@ pub struct Pruner {
     progress: Mutex<Progress>,
     cut_off_because: Mutex<Option<String>>,
     ids_failure: Mutex<Option<String>>,
+    /// The first damaged block, and since when it is the first.
+    first_damaged: Mutex<Option<(Height, Stopwatch)>>,
     /// The start of a node that has pruned, until its first round.
     unchecked_since: Mutex<Option<Stopwatch>>,
 }
@@ -131,6 +136,7 @@ impl Pruner {
             progress,
             cut_off_because,
             ids_failure,
+            first_damaged: Mutex::default(),
             unchecked_since,
         })
     }
@@ -210,7 +216,7 @@ impl Pruner {
         };
         let reasons = [
             backup_fault,
-            damaged_because(facts, &*self.store),
+            self.damaged_because(facts),
             at_risk_because,
             lacks_ids_because(&*self.store),
             self.ids_failure(),
@@ -254,6 +260,24 @@ impl Pruner {
         let unsure = why
             .map(|why| format!("this node may be unable to read blocks 1 to {pruned_to}: {why}"));
         listed.or_else(|| facts.unreadable_because.clone()).or(unsure)
+    }
+
+    /// Names the damaged blocks of a chain's only validator, and those that peers have not replaced in time.
+    fn damaged_because(&self, facts: &Facts<'_>) -> Option<String> {
+        let is_alone = !facts.is_observer && facts.history.epoch().set.validators().len() == 1;
+        let damaged = self.store.damaged();
+        let mut known = self.first_damaged.lock();
+        known.take_if(|(height, _)| damaged.first() != Some(height));
+        let (first, since) = *known.get_or_insert((*damaged.first()?, Stopwatch::start()));
+        let blocks = match damaged.len() - 1 {
+            0 => format!("block {first}"),
+            later => format!("block {first} and {later} more"),
+        };
+        let sources =
+            if is_alone { "no other validator has" } else { "no connected validator has sent" };
+        (is_alone || since.elapsed() >= REPAIRED_WITHIN).then(|| format!(
+            "this node cannot read {blocks}, because its store is damaged and {sources} a copy: it takes blocks from the backup that `retention.backup` names; otherwise put its files back from a copy"
+        ))
     }
 
     fn backup_damage(&self) -> Option<String> {
@@ -379,20 +403,6 @@ impl Pruner {
     fn first_absent(&self) -> Option<Height> {
         self.store.snapshots()?.first_absent()
     }
-}
-
-/// Names the damaged blocks of a chain's only validator. Any other node gets them from a peer.
-fn damaged_because(facts: &Facts<'_>, store: &dyn Store) -> Option<String> {
-    let is_alone = !facts.is_observer && facts.history.epoch().set.validators().len() == 1;
-    let damaged = store.damaged();
-    let first = damaged.iter().min().filter(|_| is_alone)?;
-    let blocks = match damaged.len() - 1 {
-        0 => format!("block {first}"),
-        later => format!("block {first} and {later} more"),
-    };
-    Some(format!(
-        "this node cannot read {blocks}, because its store is damaged and no other validator has a copy: it takes blocks from the backup that `retention.backup` names; otherwise put its files back from a copy"
-    ))
 }
 
 /// The height before the snapshot with which a store began, while it lacks earlier blocks.

@@ -104,6 +104,27 @@ fn a_block_that_all_validators_have_lost_comes_from_the_backup() {
 }
 
 #[test]
+fn a_block_without_a_copy_is_named_and_stops_no_chain_that_has_its_state() {
+    run_in_simulator!();
+    let mut federation = Federation::crashed(4);
+    // The indexes of two validators get all blocks.
+    federation.start();
+    federation.await_height(BLOCKS);
+    federation.ledger.nodes[..2].iter_mut().for_each(Node::stop);
+    federation.ledger.nodes[2..].iter_mut().for_each(Node::kill);
+    (0..4).for_each(|validator| federation.flip_bit(validator, 5));
+    federation.start();
+    until(120, "the chain goes on", || federation.try_write(0));
+    let line = format!("status --url {}", federation.ledger.nodes[0].url());
+    until(60, "the status names the block", || match federation.ledger.try_run(&line) {
+        Err(why) if why.contains("cannot read block 5") && why.contains("retention.backup") => {
+            Ok(())
+        }
+        other => Err(format!("{other:?}")),
+    });
+}
+
+#[test]
 fn validators_serve_after_a_recovery_of_several_lost_blocks() {
     run_in_simulator!();
     let mut federation = Federation::crashed(2);
