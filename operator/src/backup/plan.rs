@@ -1,13 +1,14 @@
 //! The next writes for the backups and schedules of a namespace.
 //! `k8s-openapi` has no types for patches or for a `LedgerBackup`, so they are built with `json!`.
 
+use jiff::{SignedDuration, Timestamp};
 use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 
 use super::{
     BackupKind, FinishedBackup, NamespaceBackups,
     deletion::{delete_files, has_finalizer, is_another_deleting, remove_finalizer, set_finalizer},
-    final_status, find_named, is_given_up, job_condition, jobs, network,
+    final_status, find_named, is_given_up, job_condition, jobs, network, parse_period,
     progress::{exit_beside_sidecar, has_started},
     rehearsal, retention,
 };
@@ -188,22 +189,42 @@ fn delete_expired(state: &NamespaceBackups, schedule: &LedgerBackupSchedule) -> 
     let finished = state.finished_backups(schedule);
     let keep = &schedule.spec.keep;
     let newest_completed = finished.iter().position(FinishedBackup::has_completed);
+    let age_max = keep.age.as_deref().and_then(parse_period);
+    let ages = ages(&finished, state.now);
     let mut writes = Vec::new();
-    for (index, FinishedBackup { backup, status }) in finished.into_iter().enumerate() {
+    for (index, (FinishedBackup { backup, .. }, age)) in finished.into_iter().zip(ages).enumerate()
+    {
         // The newest completed backup always stays.
         if Some(index) == newest_completed || is_being_deleted(backup) {
             continue;
         }
-        let is_too_old = match (&keep.age, &status.finished_at) {
-            (Some(age), Some(finished_at)) => state.has_passed(age, finished_at.0),
-            _ => false,
-        };
+        let is_too_old = age_max.is_some_and(|age_max| age > age_max);
         if is_too_old || index >= keep.count as usize {
             let name = backup.name_any();
             writes.push(BackupWrite { kind: BackupKind::Backup, name, change: Change::Delete });
         }
     }
     writes
+}
+
+/// The age of each of these backups, which are the newest first, at the time of the newest completed backup. The longest
+/// interval until then does not count, because a jump of the clock may have caused it.
+fn ages(finished: &[FinishedBackup<'_>], now: Timestamp) -> Vec<SignedDuration> {
+    let time_of = |backup: &FinishedBackup<'_>| Some(backup.status.finished_at.as_ref()?.0);
+    let newest = finished.iter().find(|backup| backup.has_completed()).and_then(time_of);
+    let end = newest.map_or(now, |newest| newest.min(now));
+    let mut next_completed = end;
+    let mut longest_interval = SignedDuration::ZERO;
+    let mut ages = Vec::new();
+    for backup in finished {
+        let time = time_of(backup).map_or(end, |time| time.min(end));
+        longest_interval = longest_interval.max(next_completed.duration_since(time));
+        ages.push(end.duration_since(time) - longest_interval);
+        if backup.has_completed() {
+            next_completed = time;
+        }
+    }
+    ages
 }
 
 /// Creates the Job of a backup that is not finished. It waits while files at its place are deleted.
@@ -217,4 +238,57 @@ fn start_job(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<BackupWr
     }
     let job = jobs::backup_job(state, backup, state.cluster(&backup.spec.cluster)?);
     Some(BackupWrite { kind: BackupKind::Job, name, change: Change::Create(job) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const YEAR: i64 = 365;
+
+    fn day(number: i64) -> Timestamp {
+        Timestamp::from_second(1_800_000_000).unwrap() + SignedDuration::from_hours(24 * number)
+    }
+
+    fn backup(number: i64) -> LedgerBackup {
+        let backup = json!({
+            "metadata": { "name": number.to_string(), "labels": { LABEL_SCHEDULE: "nightly" } },
+            "spec": { "cluster": "demo", "to": { "url": "s3://a/b" } },
+            "status": { "phase": "Completed", "finishedAt": day(number).to_string() },
+        });
+        serde_json::from_value(backup).unwrap()
+    }
+
+    #[test]
+    fn no_jump_of_the_clock_ages_a_backup() {
+        let schedule = json!({
+            "metadata": { "name": "nightly" },
+            "spec": {
+                "schedule": "@daily",
+                "keep": { "age": "3d" },
+                "backup": { "cluster": "demo", "to": { "url": "s3://a/b" } },
+            },
+        });
+        let schedule = serde_json::from_value(schedule).unwrap();
+        #[rustfmt::skip]
+        let table = [
+            // Days: the backups, the clock; the deleted backups.
+            (vec![0, 1, 2],                    YEAR,     "",    "a jump"),
+            (vec![0, 1, 2, YEAR],              YEAR,     "",    "it has dated the newest backup"),
+            (vec![0, 1, 2, YEAR, YEAR + 1],    YEAR + 1, "",    "it has dated two"),
+            (vec![0, 1, 2, YEAR],              3,        "",    "it was corrected"),
+            (vec![0, 1, 2, YEAR, YEAR + 2],    YEAR + 2, "0",   "backups age again after it"),
+            (vec![0, 1, 2, 3, 4, 5, 6],        6,        "1 0", "no jump"),
+        ];
+        for (days, now, expected, which) in table {
+            let backups = days.into_iter().map(backup).collect();
+            let state = NamespaceBackups { now: day(now), backups, ..NamespaceBackups::default() };
+            let writes = delete_expired(&state, &schedule).into_iter();
+            assert_eq!(
+                Vec::from_iter(writes.map(|write| write.name)).join(" "),
+                expected,
+                "{which}"
+            );
+        }
+    }
 }

@@ -99,6 +99,7 @@ fn a_deleted_backup_removes_only_the_blocks_that_no_other_needs() {
 fn a_schedule_keeps_backups_by_number_and_age_and_always_the_last_good_one() {
     let all = || {
         vec![
+            backup("z", Some(1), 96),
             backup("a", Some(1), 72),
             backup("b", Some(2), 48),
             backup("c", None, 24),
@@ -108,11 +109,11 @@ fn a_schedule_keeps_backups_by_number_and_age_and_always_the_last_good_one() {
     #[rustfmt::skip]
     let table = [
         (json!({}),               ""),
-        (json!({ "count": 3 }),   "a"),
-        (json!({ "count": 1 }),   "c a"),
-        (json!({ "age": "3d" }),  ""),
-        (json!({ "age": "71h" }), "a"),
-        (json!({ "age": "90m" }), "c a"),
+        (json!({ "count": 3 }),   "a z"),
+        (json!({ "count": 1 }),   "c a z"),
+        (json!({ "age": "1d" }),  ""),
+        (json!({ "age": "23h" }), "z"),
+        (json!({ "age": "90m" }), "z"),
     ];
     for (keep, expected) in table {
         let writes = plan(&state(all(), vec![schedule(&keep)]), false).into_iter();
