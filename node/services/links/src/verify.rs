@@ -1,9 +1,9 @@
 //! Checks a page of notices against the link. Nothing else of a page leads to a transaction.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use cairn_api_types::links::NoticePage;
-use cairn_base::clock::unix_ms;
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     block::BlockReference,
     ids::Height,
@@ -16,7 +16,7 @@ use crate::CarryError;
 const HEADERS_MAX: usize = 64;
 
 /// After this time the link follows a doubtful change.
-const DOUBT_MS: u64 = 15_000;
+const DOUBT: Duration = Duration::from_secs(15);
 
 /// The last verified headers of the other ledger. A second header at one of their heights proves a fork.
 #[derive(Default)]
@@ -24,8 +24,14 @@ pub(crate) struct SeenHeaders {
     by_height: BTreeMap<Height, Certified>,
     /// The last block of each source. Only those of a shorter branch have a counterpart on the other one.
     heads: BTreeMap<usize, Certified>,
-    /// The block of a change that is not followed yet, and the time at which it was first shown.
-    doubted: Option<(Certified, u64)>,
+    /// The block of a change that is not followed yet, and the wait since it was first shown.
+    doubted: Option<(Certified, Wait)>,
+}
+
+#[derive(Clone, Copy)]
+struct Wait {
+    since: Stopwatch,
+    period: Duration,
 }
 
 impl SeenHeaders {
@@ -100,11 +106,12 @@ impl SeenHeaders {
         let LinkProof::Change { block, .. } = change else { return Ok(()) };
         let height = block.header.height;
         let is_overtaken = self.by_height.keys().next_back().is_some_and(|last| *last > height);
-        let since_ms = self.doubted.as_ref().map_or_else(unix_ms, |(_, since_ms)| *since_ms);
-        if !is_overtaken || unix_ms().abs_diff(since_ms) >= DOUBT_MS {
+        let new_wait = Wait { since: Stopwatch::start(), period: DOUBT };
+        let wait = self.doubted.as_ref().map_or(new_wait, |(_, wait)| *wait);
+        if !is_overtaken || wait.since.elapsed() >= wait.period {
             return Ok(());
         }
-        self.doubted = Some((block.clone(), since_ms));
+        self.doubted = Some((block.clone(), wait));
         Err(CarryError::Page(format!(
             "its block {height} replaces validators that have signed later blocks"
         )))

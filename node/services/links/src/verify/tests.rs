@@ -79,7 +79,7 @@ fn a_later_block_of_former_validators_only_delays_their_change() {
         let mut seen = SeenHeaders::default();
         seen.check(&link, None, &heads(&other, &[head])).unwrap();
         assert_eq!(seen.check(&link, None, &change).is_err(), is_doubted);
-        seen.doubted.iter_mut().for_each(|(_, since_ms)| *since_ms = 0);
+        seen.doubted.iter_mut().for_each(|(_, wait)| wait.period = Duration::ZERO);
         assert_eq!(seen.check(&link, None, &change).unwrap().as_ref(), change.changes.first());
     }
 }
