@@ -27,7 +27,7 @@ import { awaitMove, type Moved } from './moves.js'
 import { checkNeverReused, resolve } from './names.js'
 import { open } from './opening.js'
 import { type Deadline, deadlineMs } from './options.js'
-import { prepareTransfer, type Transfer } from './payment.js'
+import { checkFuture, prepareTransfer, type Transfer } from './payment.js'
 import type { Prepared } from './prepared.js'
 import { provenAt } from './proven-reads.js'
 import type { ReaderKeys } from './reader-keys.js'
@@ -142,7 +142,9 @@ export class Client extends Reads {
 
   /** Makes a group of transactions without signatures. */
   async bind(members: readonly Prepared[], until: Deadline): Promise<Group> {
-    return Group.bind(members, await this.chainForTerms(), deadlineMs(until))
+    const group = Group.bind(members, await this.chainForTerms(), deadlineMs(until))
+    checkFuture(until, await this.ledgerTimeMs())
+    return group
   }
 
   /** Who gives and gets what in a group, and the standing of those assets. */

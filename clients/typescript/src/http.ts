@@ -38,12 +38,14 @@ interface State {
   chain?: string
   /** A chain never returns to an earlier protocol. */
   protocol?: number
-  /** The time of the last block in a status, when that was read, and as much of it as a second validator confirms. */
+  /** The time of the last block in a status, when that was read, and its confirmation by two URLs. */
   blockTime?: { claimedMs: number; readAt: number; confirmedMs?: number }
   /** Gives a client of one validator whose reads are proven. A `Client` sets it, so that `Reads` needs no verifier. */
   provenAt?: (http: Http, url: string, chain: string) => Promise<Http>
   /** Answers in place of the validators. */
   relay?: (request: ApiRequest) => Promise<Answer>
+  /** The `ledgerTimeMs` of the shard with a chain. A list of shards sets it. */
+  timeOfShard?: (chain: string) => Promise<number>
   /** Its entry in a list of shards. The first shard has no `first`. */
   shard?: { name: string; chain?: string; first?: State }
 }

@@ -15,6 +15,8 @@ import { sleep } from './waiting.js'
 
 /** It outlasts a restart of the other ledger, and a clock that is minutes behind. */
 const DEADLINE_MS = 15 * 60_000
+/** A ledger refuses a deadline that is further ahead of its own time. */
+const DEADLINE_MAX_MS = 24 * 3_600_000
 /** How often a lock takes the next tally of a link with a cap. Each refusal changes the validator. */
 const TALLIES_MAX = 200
 const POLL_MS = 5000
@@ -68,7 +70,7 @@ export async function lock(
   const term = {
     to: chain,
     output: 0,
-    until: until === undefined ? (await client.ledgerTimeMs()) + DEADLINE_MS : deadlineMs(until),
+    until: until === undefined ? await defaultDeadline(client, chain) : deadlineMs(until),
     refund: together(keys),
     ...(await originOf(client, move.asset, chain, keys)),
   }
@@ -107,6 +109,16 @@ export async function awaitMove(client: Reads, moved: Moved, timeoutMs = 60_000)
 export function together(keys: readonly PublicKey[]): Condition {
   const digits = (key: PublicKey) => bytesToHex(keyBytes(key))
   return allOf(keys.toSorted((left, right) => (digits(left) < digits(right) ? -1 : 1)))
+}
+
+/** Counts from the later time of both ledgers. Only a shard is a known destination, and it may be down. */
+async function defaultDeadline(client: Reads, chain: string): Promise<number> {
+  const sourceMs = await client.ledgerTimeMs()
+  const targetMs = (await client.http.state.timeOfShard?.(chain).catch(() => 0)) ?? 0
+  const until = Math.max(sourceMs, targetMs) + DEADLINE_MS
+  if (until <= sourceMs + DEADLINE_MAX_MS) return until
+  const cause = `the destination's time is ahead, at ${targetMs} ms since 1970`
+  throw new PaymentError(`${cause}, and the deadline of a move can be at most a day ahead`, { code: 'MOVE_DEADLINE' })
 }
 
 async function outcome(client: Reads, lock: string, wait_ms: number): Promise<{ state?: string; problem?: unknown }> {

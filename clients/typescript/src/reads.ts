@@ -242,15 +242,19 @@ export class Reads {
     if (!time || performance.now() - time.readAt > BLOCK_TIME_KEPT_MS) {
       time = this.#noteBlockTime((await sharedRead(this.http, 'time', (http) => new Reads(http).status())).time_ms)
     }
-    const others = this.http.others(this.http.url)
-    if (time.claimedMs <= Date.now() + DRIFT_MS || others.length === 0) return Math.max(Date.now(), time.claimedMs)
-    // One validator alone could lock an escrow for years.
-    for (const url of others) {
+    const { urls } = this.http.state
+    if (time.claimedMs <= Date.now() + DRIFT_MS || urls.length === 1) return Math.max(Date.now(), time.claimedMs)
+    // One validator alone could lock an escrow for years, so only as much counts as two URLs show.
+    let [highestMs, secondMs] = [0, 0]
+    for (const url of urls) {
       if (time.confirmedMs !== undefined) break
-      const second = await new Reads(this.http.alone(url, 0)).status().catch(() => undefined)
-      if (second) time.confirmedMs = Math.min(time.claimedMs, asTime(second.time_ms))
+      const status = await new Reads(this.http.alone(url, 0)).status().catch(() => undefined)
+      const shownMs = Math.min(time.claimedMs, asTime(status?.time_ms ?? 0))
+      secondMs = Math.max(secondMs, Math.min(highestMs, shownMs))
+      highestMs = Math.max(highestMs, shownMs)
+      if (secondMs >= time.claimedMs - DRIFT_MS) time.confirmedMs = secondMs
     }
-    return Math.max(Date.now(), time.confirmedMs ?? 0)
+    return Math.max(Date.now(), time.confirmedMs ?? secondMs)
   }
 
   #noteBlockTime(ms: number): NonNullable<Http['state']['blockTime']> {

@@ -24,7 +24,9 @@ from .transaction import checked_amount
 from .wallet import Wallet
 
 # It outlasts a restart of the other ledger, and a clock that is minutes behind.
-_DEADLINE_S = 15 * 60
+_DEADLINE_MS = 15 * 60_000
+# A ledger refuses a deadline that is further ahead of its own time.
+_DEADLINE_MAX_MS = 24 * 3_600_000
 # How often a lock takes the next tally of a link with a cap. Each refusal changes the validator.
 _TALLIES_MAX = 200
 _POLL_S = 5.0
@@ -138,6 +140,15 @@ def together(keys: Sequence[Signer]) -> Condition:
     return all_of(sorted({it.public for it in keys}, key=base58.decode))
 
 
+def default_deadline(source_ms: int, target_ms: int) -> int:
+    """It counts from the later time of both ledgers."""
+    until = max(source_ms, target_ms) + _DEADLINE_MS
+    if until > source_ms + _DEADLINE_MAX_MS:
+        cause = f"the destination's time is ahead, at {target_ms} ms since 1970"
+        raise PaymentError(f"{cause}, and the deadline of a move can be at most a day ahead", "MOVE_DEADLINE")
+    return until
+
+
 def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Sequence[Signer]) -> Flow[Sent]:
     (chain, has_cap), owners = link, [it.public for it in keys]
     transfer = Transfer(
@@ -169,7 +180,8 @@ def _send_lock(session: Session, move: Move, link: tuple[str, bool], keys: Seque
 def _term(session: Session, move: Move, chain: str, keys: Sequence[Signer]) -> Flow[Json]:
     refund = together(keys)
     if move.until is None:
-        until = (yield from session.ledger_time_ms()) + _DEADLINE_S * 1000
+        source_ms = yield from session.ledger_time_ms()
+        until = default_deadline(source_ms, (yield from session.time_of_shard(chain)))
     else:
         until = unix_ms(move.until)
     owner = (

@@ -78,7 +78,7 @@ class Session:
         self.trust: Trust | None = None
         self.names_chain = False
         self._failed = Recent[str, bool](len(self.urls), _FAILED_S)
-        # The time of the last block: "claimed" by one validator, and "confirmed" by a second.
+        # The time of the last block: "claimed" by one validator, and "confirmed" by two.
         self._block_ms = Recent[str, int](2, _BLOCK_TIME_S)
         self._protocol = 1
         self._chain: str | None = None
@@ -290,7 +290,7 @@ class Session:
             block_ms = yield from self.shared.run("time", self._read_block_time)
             self._block_ms.put("claimed", block_ms)
         if block_ms > time.time() * 1000 + _DRIFT_MS and len(self.urls) > 1:
-            block_ms = min(block_ms, (yield from self._second_block_time()))
+            block_ms = yield from self._confirm_block_time(block_ms)
         return max(block_ms, int(time.time() * 1000))
 
     def _read_block_time(self) -> Flow[int]:
@@ -298,15 +298,24 @@ class Session:
         with answer_of(self.url):
             return int(status.get("time_ms", 0))
 
-    def _second_block_time(self) -> Flow[int]:
-        """One validator alone could lock an escrow for years. It is 0 if no other answers."""
-        if (known := self._block_ms.get("confirmed")) is not None:
-            return known
-        for url in self.others(self.url):
+    def _confirm_block_time(self, claimed_ms: int) -> Flow[int]:
+        """As much of a time as two URLs show. One validator alone could lock an escrow for years."""
+        confirmed_ms = self._block_ms.get("confirmed") or 0
+        if confirmed_ms >= claimed_ms - _DRIFT_MS:
+            return min(claimed_ms, confirmed_ms)
+        times = [0, 0]
+        for url in [first := self.url, *self.others(first)]:
             with suppress(CairnError):
-                block_ms = yield from Session([url], 0, OPINION_S, OPINION_S)._read_block_time()
-                self._block_ms.put("confirmed", block_ms)
-                return block_ms
+                times.append((yield from Session([url], 0, OPINION_S, OPINION_S)._read_block_time()))
+            confirmed_ms = min(claimed_ms, sorted(times)[-2])
+            if confirmed_ms >= claimed_ms - _DRIFT_MS:
+                self._block_ms.put("confirmed", confirmed_ms)
+                break
+        return confirmed_ms
+
+    def time_of_shard(self, chain: str) -> Flow[int]:
+        """The `ledger_time_ms` of the shard with this chain. It is 0 if there is none, or if it is down."""
+        yield from ()
         return 0
 
     def has_protocol(self, protocol: int, *, is_current: bool = False) -> Flow[bool]:

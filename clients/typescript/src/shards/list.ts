@@ -58,7 +58,9 @@ export class ShardSet {
         seen.add(mark)
       }
     }
-    return new ShardSet(all, keyed)
+    const set = new ShardSet(all, keyed)
+    for (const { http } of all) http.state.timeOfShard = async (chain) => (await set.ofChain(chain)).ledgerTimeMs()
+    return set
   }
 
   get first(): Shard {

@@ -121,6 +121,12 @@ impl Trust {
     }
 }
 
+/// The time in the header of the latest block of a file. It is proven only if [`Trust::verify_read`] accepts the file.
+#[doc(hidden)]
+pub fn latest_block_time_ms(file: &[u8]) -> Option<u64> {
+    Some(ReadFile::read(file).ok()?.headers.last()?.time_ms)
+}
+
 impl ProvenRead {
     /// Whether the question has no cursor: the result is the first page of a list, or no list at all.
     pub fn is_first_page(&self) -> bool {

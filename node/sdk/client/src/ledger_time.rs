@@ -4,13 +4,14 @@ use std::{sync::PoisonError, time::Duration};
 
 use cairn_base::clock;
 use cairn_ledger::limits::CLOCK_DRIFT_MS_MAX;
+use cairn_verifier::read::latest_block_time_ms;
 
-use crate::{Client, Result, TermsError};
+use crate::{Client, Result, TermsError, Trust};
 
-/// The time of each further validator to confirm that the ledger is ahead.
+/// The time of each validator to confirm that the ledger is ahead.
 const CONFIRMATION_WITHIN: Duration = Duration::from_secs(2);
 
-/// The time of the last block in a status, and as much of it as a second validator has confirmed.
+/// The time of the last block in a status, and the time that has confirmed it.
 #[derive(Clone, Copy)]
 pub(crate) struct ConfirmedTime {
     claimed_ms: u64,
@@ -19,27 +20,53 @@ pub(crate) struct ConfirmedTime {
 
 impl Client {
     /// The time from which to count a deadline, in milliseconds since 1970: this machine's clock, or the time of the
-    /// last block if that is later. The client asks for that at most once a minute.
+    /// last block if that is later. A later time needs a proof if reads are certified, and else two of several URLs.
     pub fn ledger_time_ms(&self) -> Result<u64> {
         let claimed_ms = self.status_with_protocol()?.time_ms;
         let now_ms = clock::unix_ms();
-        if claimed_ms <= now_ms + CLOCK_DRIFT_MS_MAX || self.urls().len() == 1 {
+        let is_only_word = self.urls().len() == 1 && !self.is_certified();
+        if claimed_ms <= now_ms + CLOCK_DRIFT_MS_MAX || is_only_word {
             return Ok(now_ms.max(claimed_ms));
         }
-        Ok(now_ms.max(self.confirm_time(claimed_ms).unwrap_or(0)))
+        Ok(now_ms.max(self.confirm_time(claimed_ms)))
     }
 
-    /// One validator alone could lock an escrow for years.
-    fn confirm_time(&self, claimed_ms: u64) -> Option<u64> {
+    /// As much of a time as is confirmed. One validator alone could lock an escrow for years.
+    fn confirm_time(&self, claimed_ms: u64) -> u64 {
         let known = || self.0.state.confirmed_time.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(time) = known().filter(|time| time.claimed_ms == claimed_ms) {
-            return Some(time.confirmed_ms);
+            return time.confirmed_ms;
         }
-        let mut others = self.others(self.current());
-        let second = others.find_map(|at| self.only(at, CONFIRMATION_WITHIN).status().ok())?;
-        let confirmed_ms = claimed_ms.min(second.time_ms);
-        *known() = Some(ConfirmedTime { claimed_ms, confirmed_ms });
-        Some(confirmed_ms)
+        let enough_ms = claimed_ms.saturating_sub(CLOCK_DRIFT_MS_MAX);
+        let shown_ms = match &self.0.certified {
+            Some((trust, max_age)) => self.proven_time(trust, *max_age).unwrap_or(0),
+            None => self.second_latest_time(enough_ms),
+        };
+        let confirmed_ms = claimed_ms.min(shown_ms);
+        if confirmed_ms >= enough_ms {
+            *known() = Some(ConfirmedTime { claimed_ms, confirmed_ms });
+        }
+        confirmed_ms
+    }
+
+    /// Every certified read has the header of the latest block.
+    fn proven_time(&self, trust: &Trust, max_age: Duration) -> Option<u64> {
+        latest_block_time_ms(&self.certified_read("/api/v2/validators", trust, max_age).ok()?.json)
+    }
+
+    /// Asks each URL once, until two show `enough_ms`.
+    fn second_latest_time(&self, enough_ms: u64) -> u64 {
+        let mut latest_ms = 0;
+        let mut second_ms = 0;
+        for at in self.in_turn() {
+            let Ok(status) = self.only(at, CONFIRMATION_WITHIN).status() else { continue };
+            second_ms = second_ms.max(status.time_ms.min(latest_ms));
+            latest_ms = latest_ms.max(status.time_ms);
+            if second_ms >= enough_ms {
+                break;
+            }
+        }
+        second_ms
     }
 }
 
@@ -67,18 +94,29 @@ mod tests {
     fn validator(time_ms: u64) -> Stub {
         let mut status: Value = serde_json::from_str(&crate::status_of(4, true)).unwrap();
         status["time_ms"] = time_ms.into();
-        Stub::start(vec![(200, &*status.to_string().leak())])
+        Stub::start(vec![(200, &*status.to_string().leak()); 3])
     }
 
     #[test]
-    fn a_time_ahead_needs_a_second_validator_and_is_asked_for_once() {
+    fn a_client_with_a_trust_file_demands_a_proof() {
+        let genesis = include_bytes!("../../../../docs/digest-vectors/genesis.json");
+        let trust = Trust::read(genesis).unwrap();
+        let liar = validator(AHEAD_MS);
+        let client = Client::builder([&liar.url]).certified(trust, Duration::MAX).build().unwrap();
+        assert!(client.ledger_time_ms().unwrap() < AHEAD_MS);
+    }
+
+    #[test]
+    fn a_time_ahead_needs_two_validators_and_only_a_confirmation_is_kept() {
         #[rustfmt::skip]
         let table = [
             // the last block at each validator, the time if it is not the clock's, the requests of two calls
-            (vec![7, 7],                   None,           1),
-            (vec![AHEAD_MS],               Some(AHEAD_MS), 1),
-            (vec![AHEAD_MS + 9, AHEAD_MS], Some(AHEAD_MS), 2),
-            (vec![AHEAD_MS, 7],            None,           2),
+            (vec![7, 7],                      None,           1),
+            (vec![AHEAD_MS],                  Some(AHEAD_MS), 1),
+            (vec![AHEAD_MS, 7, AHEAD_MS],     Some(AHEAD_MS), 4),
+            (vec![AHEAD_MS + 9, AHEAD_MS, 7], Some(AHEAD_MS), 3),
+            (vec![2 * AHEAD_MS, AHEAD_MS],    Some(AHEAD_MS), 5),
+            (vec![AHEAD_MS, 7],               None,           5),
         ];
         for (times, expected, requests) in table {
             let stubs: Vec<_> = times.iter().copied().map(validator).collect();

@@ -103,6 +103,7 @@ pub use self::{
     batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
     erasures::planned_erasures,
     groups::signed_unit,
+    moves::move_deadline,
     sealing::{Protection, Repeatable},
     terms::terms_in,
     unspent::{condition_of, output_condition},

@@ -6,7 +6,8 @@ use cairn_api_types::links::MoveStage;
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     ids::{ChainId, Hash},
-    link::{Direction, Link, MoveTerm},
+    limits::CLOCK_DRIFT_MS_MAX,
+    link::{Direction, Link, MOVE_MS_MAX, MoveTerm},
     terms::ClassReference,
 };
 
@@ -247,10 +248,7 @@ impl Client {
         if let Some(home) = home.filter(|home| home.chain_id != to) {
             return Err(MoveError::OnlyHome(home.chain_id).into());
         }
-        let until = match wanted.until {
-            Some(until) => until,
-            None => self.ledger_time_ms()? + DEADLINE_MS,
-        };
+        let until = wanted.until.map_or_else(|| self.default_deadline(to), Ok)?;
         Ok(MoveTerm {
             to,
             output: 0,
@@ -260,6 +258,14 @@ impl Client {
             class: class.map(|class| ClassReference { unique: Vec::new(), ..class }),
             tally: None,
         })
+    }
+
+    /// Counts from the later time of both ledgers. Only a shard is a known destination, and it may be down.
+    fn default_deadline(&self, to: ChainId) -> Result<u64> {
+        let source_ms = self.ledger_time_ms()?;
+        let target_ms =
+            self.shards().and_then(|shards| shards.of_chain(to).ok()?.ledger_time_ms().ok());
+        move_deadline(source_ms, target_ms.unwrap_or(0), DEADLINE_MS)
     }
 
     /// The lock can be that of an earlier call, with another deadline.
@@ -277,6 +283,16 @@ impl Client {
             record,
         })
     }
+}
+
+/// The end of a period that begins at the later time of both ledgers. The source limits it to a day from its own time.
+#[doc(hidden)]
+pub fn move_deadline(source_ms: u64, target_ms: u64, period_ms: u64) -> Result<u64> {
+    let ahead_ms = target_ms.saturating_sub(source_ms);
+    if ahead_ms > CLOCK_DRIFT_MS_MAX && ahead_ms.saturating_add(period_ms) > MOVE_MS_MAX {
+        return Err(MoveError::DestinationAhead(target_ms).into());
+    }
+    Ok(source_ms.max(target_ms).saturating_add(period_ms))
 }
 
 /// At least one key.

@@ -199,7 +199,8 @@ impl Client {
         if members.len() < 2 {
             return members.into_iter().map(|it| self.send_until_decided(it, &signers)).collect();
         }
-        let mut group = self.bind(&members, self.ledger_time_ms()? + GROUP_WITHIN_MS)?;
+        let mut group =
+            self.bind(&members, self.ledger_time_ms()?.saturating_add(GROUP_WITHIN_MS))?;
         group.try_sign(&signers)?;
         let signed = group.signed()?;
         until_decided(self, &signed[0], || self.send_group(&signed, Wait::Committed))

@@ -10,7 +10,7 @@ from typing import Any, Generic
 from .. import links
 from ..canonical import checked_id
 from ..effects import Flow, T
-from ..errors import ShardError, Transient
+from ..errors import CairnError, ShardError, Transient
 from ..moves import Moved
 from ..response import answer_of
 from ..session import Session
@@ -41,6 +41,13 @@ class Shard(Session):
         """The list has it also while the shard is down."""
         with self.needed():
             return self.listed_chain or (yield from self.chain_for_terms())
+
+    def time_of_shard(self, chain: str) -> Flow[int]:
+        try:
+            shard = yield from self.shards.of_chain(chain)
+            return (yield from shard.ledger_time_ms())
+        except CairnError:
+            return 0
 
     @contextmanager
     def needed(self) -> Iterator[None]:

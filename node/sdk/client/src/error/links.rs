@@ -15,6 +15,12 @@ pub enum MoveError {
     /// The asset is a voucher, and the link does not lead to its home. Nothing was sent.
     #[error("this asset has come from chain {0}, and can only move back there; nothing was sent")]
     OnlyHome(ChainId),
+    /// The destination has this time, in milliseconds since 1970, and would refund the move. Nothing was signed.
+    #[error(
+        "the destination's time is ahead, at {}, and the deadline of a move can be at most a day ahead; nothing was signed",
+        cairn_api_types::time::Zone::UTC.at(*.0)
+    )]
+    DestinationAhead(u64),
     /// The ledger has refused the tally of the lock so many times.
     #[error(
         "the tally of the link was refused {0} times, because other moves were faster or the validators give a false one; nothing was locked"

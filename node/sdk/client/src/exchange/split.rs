@@ -139,7 +139,8 @@ impl Client {
             let first = self.prepare_member(&retire, owner.public());
             let members = [first].into_iter().chain(parts.iter().map(Creation::prepare));
             let members = members.collect::<Result<Vec<_>>>()?;
-            let mut group = self.bind(&members, self.ledger_time_ms()? + DEADLINE_MS)?;
+            let mut group =
+                self.bind(&members, self.ledger_time_ms()?.saturating_add(DEADLINE_MS))?;
             group.try_sign(&[owner, issuer])?;
             self.send_group(&group.signed()?, Wait::Committed)
         };

@@ -112,7 +112,8 @@ impl RecordTransaction<'_> {
         if members.len() == 1 {
             return Ok(vec![client.send_until_decided(members.remove(0), keys)?]);
         }
-        let mut group = client.bind(&members, client.ledger_time_ms()? + GROUP_WITHIN_MS)?;
+        let mut group =
+            client.bind(&members, client.ledger_time_ms()?.saturating_add(GROUP_WITHIN_MS))?;
         group.try_sign(keys)?;
         let signed = group.signed()?;
         until_decided(client, &signed[0], || client.send_group(&signed, Wait::Committed))

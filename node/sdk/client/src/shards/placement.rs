@@ -175,7 +175,9 @@ impl Shards {
         shard.split(&local, owner, issuer).map(|members| shard.answered(members))
     }
 
-    fn for_swap(&self, swap: &Swap, own: PublicKey, named: Option<&str>) -> Result<&Client> {
+    /// The shard of [`Self::offer`].
+    #[doc(hidden)]
+    pub fn for_swap(&self, swap: &Swap, own: PublicKey, named: Option<&str>) -> Result<&Client> {
         let named = named.map(|name| self.shard(name)).transpose()?;
         let sides = self.ask_all(|shard| {
             let has = |key, legs: &[(TransactionId, u64)]| {
