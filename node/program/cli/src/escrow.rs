@@ -146,12 +146,14 @@ fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
         return Err(Failure::general(TermsError::OneParty(*to)));
     }
     let (asset, amount) = quantity.resolve(&ledgers)?;
-    let until = until.on(&ledgers.first()?)?;
-    let escrow =
-        annotations.on_transfer(Transfer::of(asset).escrow(key.public(), *to, amount, until))?;
-    let escrow = escrow.merge_metadata(merges.metadata()?);
-    let escrow = idempotency.idempotency_key.iter().fold(escrow, Transfer::idempotency_key);
-    let mut printed = delivery.transfer(&ledgers, escrow, &[key])?;
+    let transfer = annotations.on_transfer(Transfer::of(asset))?.merge_metadata(merges.metadata()?);
+    let transfer = idempotency.idempotency_key.iter().fold(transfer, Transfer::idempotency_key);
+    let sender = key.public();
+    let escrow_until = |until| transfer.clone().escrow(sender, *to, amount, until);
+    // The choice of the shard does not depend on the deadline.
+    let until =
+        until.on_chosen(&ledgers, |shards| shards.for_transfer(&escrow_until(0), &[sender]))?;
+    let mut printed = delivery.transfer(&ledgers, escrow_until(until), &[key])?;
     if let Some(json) = &mut printed.json {
         let output = format!("{}:0", text(&json["transaction_id"]));
         let until = if json["resubmitted"] == true {

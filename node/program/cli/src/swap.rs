@@ -97,18 +97,21 @@ fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
     let key = only_signer(&arguments.signer, context)?;
     let gives = resolved(&arguments.give, &ledgers)?;
     let gets = resolved(&arguments.get, &ledgers)?;
-    let swap = Swap::with(arguments.with, arguments.until.on(&ledgers.first()?)?)
-        .seals(arguments.sealed.seals()?);
-    let swap = gives.iter().fold(swap, |swap, (asset, amount)| swap.give(*asset, *amount));
-    let mut swap = gets.iter().fold(swap, |swap, (asset, amount)| swap.get(*asset, *amount));
+    let swap_until = |until| {
+        let swap = Swap::with(arguments.with, until);
+        let swap = gives.iter().fold(swap, |swap, (asset, amount)| swap.give(*asset, *amount));
+        gets.iter().fold(swap, |swap, (asset, amount)| swap.get(*asset, *amount))
+    };
+    // The choice of the shard does not depend on the deadline.
+    let client = ledgers.choose(|shards| shards.for_swap(&swap_until(0), key.public(), None))?;
+    let mut swap = swap_until(arguments.until.on(&client)?).seals(arguments.sealed.seals()?);
     let assets: Vec<_> = gives.into_keys().chain(gets.into_keys()).collect();
     for (asset, text) in by_asset(&arguments.metadata, &assets, &ledgers)? {
         swap = swap.metadata(asset, text);
     }
-    let client = ledgers.first()?.0;
-    let named = client.shard_name().filter(|_| ledgers.shards().is_none());
+    let client = client.0;
     let offer = match client.shards() {
-        Some(shards) => shards.offer(&swap, &key, named).map_err(failure)?.value,
+        Some(shards) => shards.offer(&swap, &key, client.shard_name()).map_err(failure)?.value,
         None => client.offer(&swap, &key).map_err(failure)?,
     };
     // The offer has the ids that its assets have on its shard.

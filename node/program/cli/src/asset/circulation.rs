@@ -62,7 +62,8 @@ pub(super) fn issue(arguments: &Issue, context: &Context) -> Result<Printed, Fai
     let amount = amount.shares(ledgers.decimals(&asset)?)?;
     let share = to.as_ref().map_or(Share::to(issuer.public(), amount), |to| to.share(amount));
     let issue = Create::issue(asset).share(share);
-    options.delivery.create(&ledgers, options.details.on_create(issue, &ledgers)?, &issuer)
+    let issue = options.details.on_create(issue)?;
+    options.delivery.create(&ledgers, issue, options.details.until, &issuer)
 }
 
 pub(super) fn retire(
@@ -76,7 +77,9 @@ pub(super) fn retire(
     let amount = quantity.shares(&asset, &ledgers)?;
     let retire =
         Transfer::of(asset).retire(keys[0].public(), amount).merge_metadata(merges.metadata()?);
-    options.delivery.transfer(&ledgers, options.details.on_transfer(retire, &ledgers)?, &keys)
+    let owners: Vec<_> = keys.iter().map(cairn_client::SigningKey::public).collect();
+    let retire = options.details.on_transfer(retire, &ledgers, &owners)?;
+    options.delivery.transfer(&ledgers, retire, &keys)
 }
 
 /// Only a deletion retires a record.

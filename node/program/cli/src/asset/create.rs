@@ -57,7 +57,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         return Err(Failure::general("an asset has one issuer: give one --key"));
     };
     let Arguments { data, class, parent, amount, to, details, delivery, .. } = arguments;
-    let asset = details.on_create(Create::new(json_text("--data", data)?), &ledgers)?;
+    let asset = details.on_create(Create::new(json_text("--data", data)?))?;
     let asset = class.iter().fold(asset, Create::class);
     let asset = parent
         .iter()
@@ -71,7 +71,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             .try_fold(asset, |asset, to| to.share_or(amount, decimals).map(|it| asset.share(it)))?,
     };
     let asset = if arguments.idempotent { asset.deterministic() } else { asset };
-    let printed = delivery.create(&ledgers, asset, issuer)?;
+    let printed = delivery.create(&ledgers, asset, details.until, issuer)?;
     if let Some(field) = &rules.expires_field
         && let Some(since_ms) = expired_since(&ledgers, &printed)
     {

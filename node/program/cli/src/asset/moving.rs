@@ -82,8 +82,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         .merge_metadata(arguments.merges.metadata()?)
         .timeout(Duration::from_millis(arguments.timeout));
     let wanted = shares.into_iter().fold(wanted, Move::amount);
-    let until = arguments.until.map(|deadline| deadline.on(&client)).transpose()?;
-    let wanted = until.into_iter().fold(wanted, Move::until);
+    let until = arguments.until.map(|deadline| deadline.of_move(&client, &arguments.to_ledger));
+    let wanted = until.transpose()?.into_iter().fold(wanted, Move::until);
     let client = client.library();
     let keys = Vec::from_iter(&keys);
     let wanted = client.shard_name().filter(|_| is_chosen).into_iter().fold(wanted, Move::from);

@@ -1,7 +1,7 @@
 //! `cairn asset transfer`, and its flags, which `cairn tx prepare` has too.
 
 use cairn_base::{exit::Failure, text::bare};
-use cairn_client::{Decimals, OutputReference, Share, Transfer};
+use cairn_client::{Decimals, OutputReference, PublicKey, Share, Transfer};
 use clap::Args;
 
 use super::{Delivery, Merges, recipient::Recipient, signers, writing::Details};
@@ -55,13 +55,18 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let Arguments { signer, change, merges, delivery, connection } = arguments;
     let ledgers = Ledgers::open(connection, context)?;
     let keys = signers(signer, context)?;
-    let transfer = change.transfer(&ledgers)?.merge_metadata(merges.metadata()?);
+    let owners: Vec<_> = keys.iter().map(cairn_client::SigningKey::public).collect();
+    let transfer = change.transfer(&ledgers, &owners)?.merge_metadata(merges.metadata()?);
     delivery.transfer(&ledgers, transfer, &keys)
 }
 
 impl Change {
     /// The transfer that the flags describe.
-    pub(crate) fn transfer(&self, ledgers: &Ledgers) -> Result<Transfer, Failure> {
+    pub(crate) fn transfer(
+        &self,
+        ledgers: &Ledgers,
+        owners: &[PublicKey],
+    ) -> Result<Transfer, Failure> {
         let asset = ledgers.resolve(&self.asset)?;
         let transfer = Transfer::of(asset);
         let decimals = ledgers.decimals(&asset)?;
@@ -69,8 +74,8 @@ impl Change {
             [] => transfer.everything_to(self.to[0].condition.clone()),
             shares => shares.iter().cloned().fold(transfer, Transfer::share),
         };
-        self.details
-            .on_transfer(self.spend.iter().copied().fold(transfer, Transfer::spend), ledgers)
+        let transfer = self.spend.iter().copied().fold(transfer, Transfer::spend);
+        self.details.on_transfer(transfer, ledgers, owners)
     }
 }
 

@@ -43,7 +43,7 @@ pub(super) struct Details {
     annotations: Annotations,
     /// Deadline after which the ledger refuses the transaction: a duration such as 1h, or a date
     #[arg(long = "deadline", alias = "until", value_name = "TIME", value_parser = deadline::parse)]
-    until: Option<deadline::Deadline>,
+    pub(super) until: Option<deadline::Deadline>,
     #[command(flatten)]
     idempotency: Idempotency,
 }
@@ -104,26 +104,25 @@ impl Merges {
 }
 
 impl Details {
-    pub(super) fn on_create(&self, create: Create, ledgers: &Ledgers) -> Result<Create, Failure> {
-        let create = self
-            .until(ledgers)?
-            .into_iter()
-            .fold(self.annotations.on_create(create)?, Create::until);
+    /// Without the deadline, which [`Delivery::create`] sets when it has chosen the shard.
+    pub(super) fn on_create(&self, create: Create) -> Result<Create, Failure> {
+        let create = self.annotations.on_create(create)?;
         Ok(self.idempotency.idempotency_key.iter().fold(create, Create::idempotency_key))
     }
 
+    /// The transfer must be complete otherwise, because its deadline depends on its shard.
     pub(super) fn on_transfer(
         &self,
         transfer: Transfer,
         ledgers: &Ledgers,
+        owners: &[PublicKey],
     ) -> Result<Transfer, Failure> {
         let transfer = self.annotations.on_transfer(transfer)?;
-        let transfer = self.until(ledgers)?.into_iter().fold(transfer, Transfer::until);
-        Ok(self.idempotency.idempotency_key.iter().fold(transfer, Transfer::idempotency_key))
-    }
-
-    fn until(&self, ledgers: &Ledgers) -> Result<Option<u64>, Failure> {
-        self.until.map(|deadline| deadline.on(&ledgers.first()?)).transpose()
+        let transfer =
+            self.idempotency.idempotency_key.iter().fold(transfer, Transfer::idempotency_key);
+        let Some(deadline) = self.until else { return Ok(transfer) };
+        let until = deadline.on_chosen(ledgers, |shards| shards.for_transfer(&transfer, owners))?;
+        Ok(transfer.until(until))
     }
 }
 
@@ -132,11 +131,13 @@ impl Delivery {
         &self,
         ledgers: &Ledgers,
         create: Create,
+        deadline: Option<deadline::Deadline>,
         issuer: &SigningKey,
     ) -> Result<Printed, Failure> {
         let client = ledgers.choose(|shards| shards.for_create(&create, issuer))?;
+        let until = deadline.map(|deadline| deadline.on(&client)).transpose()?;
         let client = client.library();
-        let create = create.wait(self.sending.wait.into());
+        let create = until.into_iter().fold(create, Create::until).wait(self.sending.wait.into());
         let printed = if self.prepare {
             client.prepare_own_create(&create, issuer).map(|it| unchanged(&it.to_json()))
         } else if self.sending.is_dry_run() {

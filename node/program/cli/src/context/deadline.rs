@@ -2,11 +2,13 @@
 
 use cairn_api_types::time::{TimeError, period_in_words, period_ms};
 use cairn_base::{clock, exit::Failure, text::bare};
+use cairn_client::{Shards, move_deadline};
 use cairn_ledger::limits::CLOCK_DRIFT_MS_MAX;
 
 use super::{
     client::{Client, failure},
     dates,
+    ledgers::Ledgers,
 };
 
 const FORMS: &str =
@@ -33,6 +35,29 @@ impl Deadline {
             note!("the ledger's time is ahead, so the deadline is {}", dates::utc(until));
         }
         Ok(until)
+    }
+
+    /// The deadline on the shard that `pick` returns, or on the only ledger. A date needs no choice.
+    pub(crate) fn on_chosen(
+        self,
+        ledgers: &Ledgers,
+        pick: impl FnOnce(&Shards) -> cairn_client::Result<&cairn_client::Client>,
+    ) -> Result<u64, Failure> {
+        match self {
+            Self::Date(ms) => Ok(ms),
+            Self::Period(_) => self.on(&ledgers.choose(pick)?),
+        }
+    }
+
+    /// The deadline of a move. A period counts from the destination's time if that is a shard, is up, and is ahead.
+    pub(crate) fn of_move(self, source: &Client, to_ledger: &str) -> Result<u64, Failure> {
+        let until = self.on(source)?;
+        let source = source.library();
+        let (Self::Period(_), Some(shards)) = (self, source.shards()) else { return Ok(until) };
+        let target_ms = shards.shard(to_ledger).and_then(cairn_client::Client::ledger_time_ms);
+        let source_ms = source.ledger_time_ms().map_err(failure)?;
+        let period_ms = until.saturating_sub(source_ms);
+        move_deadline(source_ms, target_ms.unwrap_or(0), period_ms).map_err(failure)
     }
 }
 
