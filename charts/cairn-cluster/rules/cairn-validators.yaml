@@ -284,8 +284,8 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: "The clock of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has jumped ahead by {{ $value | humanizeDuration }}"
-      description: "The node keeps its earlier time. Correct the clock before the node restarts, because a start takes the new time for good. If the new time is right, restart the node."
+      summary: "The clock of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has jumped by {{ $value | humanizeDuration }}"
+      description: "The node keeps its former time. Correct the clock before the node restarts, because a start takes the new time for good. If the new time is right, restart the node."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnClockJumped.md"
   - alert: CairnLedgerTimeAhead
     expr: |-

@@ -392,8 +392,8 @@ const CLOCK_JUMPED: Alert = Alert {
     hold: "1m",
     expression: "max by (VALIDATOR) (cairn_clock_jump_seconds{SCOPE}) > 0",
     cluster_expression: None,
-    summary: "The clock of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has jumped ahead by {{ $value | humanizeDuration }}",
-    description: "The node keeps its earlier time. Correct the clock before the node restarts, because a start takes the new time for good. If the new time is right, restart the node.",
+    summary: "The clock of {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has jumped by {{ $value | humanizeDuration }}",
+    description: "The node keeps its former time. Correct the clock before the node restarts, because a start takes the new time for good. If the new time is right, restart the node.",
     tests: &[
         AlertTest::new("two hours ahead")
             .series(&[

@@ -69,6 +69,7 @@ fn one_seed() {
     let seed = cairn_simulator::seed().expect("it runs in the simulator");
     let mut federation = Federation::start(seed, 1 + seed as usize % NAMES.len());
     federation.jump_while_running();
+    federation.jump_back();
     federation.start_one_with_a_wrong_clock();
     federation.start_all_with_wrong_clocks();
     federation.use_deadlines();
@@ -97,6 +98,57 @@ fn data_expires_an_hour_after_a_long_stop() {
         let state = (federation.is_erased(), federation.pruned_to());
         if state.0 && state.1 > 0 { Ok(()) } else { Err(format!("{state:?}")) }
     });
+}
+
+#[test]
+fn a_correction_after_the_start_is_followed_at_once() {
+    cairn_simulator::run_in_simulator!();
+    let mut federation = Federation::start(0, 1);
+    for ahead_ms in [-3 * 365 * DAY_MS, -300_000, 30 * DAY_MS] {
+        federation.stop();
+        federation.set_clocks(ahead_ms);
+        federation.start_nodes();
+        wait_ms(20_000);
+        federation.set_clocks(0);
+        wait_ms(3000);
+        federation.write_at_the_right_time();
+        federation.ledger.try_run("status").unwrap();
+    }
+}
+
+#[test]
+fn a_period_counts_from_the_time_of_the_shard_that_is_written_to() {
+    cairn_simulator::run_in_simulator!();
+    let mut federation = Federation::start(0, 1);
+    let _south = federation.link_another_ledger();
+    federation.date_a_block_ahead(2 * HOUR_MS);
+    let coin = create_for(&federation.client, 0, "coin");
+    let bond = create_for(&federation.client, 1, "bond");
+    let buyer = key(1).public();
+    for line in [
+        format!("escrow create {coin} 1 --to {buyer}"),
+        format!("asset transfer --asset {coin} --to {buyer}:1"),
+        format!("swap offer --with {buyer} --give {coin}:1 --get {bond}:1"),
+    ] {
+        let flags = "--deadline 1h --key shop.key --shards shards.json";
+        federation.run_on_shards(&format!("{line} {flags}")).unwrap();
+    }
+}
+
+#[test]
+fn shares_move_to_a_shard_that_is_less_than_a_day_ahead() {
+    cairn_simulator::run_in_simulator!();
+    let mut federation = Federation::start(0, 1);
+    let south = federation.link_another_ledger();
+    let gold = create_for(&client_of(south.urls()), 0, "gold");
+    let flags = "--to-ledger north --key shop.key --shards shards.json";
+    let line = format!("asset move {gold} 1 --to {} {flags}", key(1).public());
+    federation.date_a_block_ahead(2 * HOUR_MS);
+    federation.run_on_shards(&line).unwrap();
+    federation.run_on_shards(&format!("{line} --deadline 5m")).unwrap();
+    federation.date_a_block_ahead(30 * DAY_MS);
+    let refused = federation.run_on_shards(&line).unwrap_err();
+    assert!(refused.contains("the destination's time is"), "{refused}");
 }
 
 impl Federation {
@@ -138,10 +190,22 @@ impl Federation {
         self.assert_nothing_expired();
         assert_eq!(self.height(), height, "an early erasure was declared");
         self.write_at_the_right_time();
-        self.assert_status_names("its clock has jumped ahead");
+        self.assert_status_names("its clock has jumped");
         self.set_clocks(0);
         until(30, "no validator needs a person", || self.ledger.try_run("status"));
         self.write_at_the_right_time();
+    }
+
+    /// A block that is dated just after the previous one would begin the retention of its data early.
+    fn jump_back(&mut self) {
+        let jump_ms = self.random.pick(JUMPS_MS);
+        tell(format!("all clocks jump back by {jump_ms} ms"));
+        self.set_clocks(-jump_ms);
+        wait_ms(TURNS_MS);
+        self.write_at_the_right_time();
+        self.assert_status_names("its clock has jumped");
+        self.set_clocks(0);
+        until(30, "no validator needs a person", || self.ledger.try_run("status"));
     }
 
     /// The others outvote its clock. They also confirm the jump that corrects a clock which was behind.
@@ -204,6 +268,12 @@ impl Federation {
         let writes = [0, 1].map(|at| (cairn_client::Write::Transfer(&writes[at]), &signers[at]));
         client.write_once(&writes, None).unwrap();
 
+        let genesis = fs::read(self.ledger.directory.join("genesis.json")).unwrap();
+        let trust = cairn_client::Trust::read(&genesis).unwrap();
+        let proving = Client::builder(self.ledger.urls()).certified(trust, Duration::MAX);
+        let proven_ms = proving.build().unwrap().ledger_time_ms().unwrap();
+        assert!(proven_ms > clock::unix_ms() + 60_000, "the ledger's time is not proven");
+
         let hold = Transfer::of(coin).escrow(shop, buyer, 1, clock::unix_ms() + 60_000);
         let refused = client.transfer(&hold, &[&key(0)]).unwrap_err();
         assert!(
@@ -257,6 +327,16 @@ impl Federation {
     /// The other ledger has the right time.
     fn move_to_another_ledger(&self) {
         tell("shares move");
+        let _south = self.link_another_ledger();
+        let gold = create_for(&self.client, 0, "gold");
+        let line = format!("asset move {gold} 1 --to-ledger south --to {}", key(1).public());
+        for flags in ["--key shop.key", "--key shop.key --deadline 5m"] {
+            self.ledger.try_run(&format!("{line} {flags}")).unwrap();
+        }
+    }
+
+    /// In `shards.json`, the other ledger is the first shard.
+    fn link_another_ledger(&self) -> Ledger {
         let mut south = Ledger::found("south", 11_000, 4, &[("sam", 1)]);
         south.nodes[0].start();
         for (ledger, other) in [(&self.ledger, &south), (&south, &self.ledger)] {
@@ -264,11 +344,29 @@ impl Federation {
             let flags = format!("--trust {} --other-url {}", trust.display(), other.urls()[0]);
             ledger.each_member_runs(&format!("link vote {} {flags}", other.name));
         }
-        let gold = create_for(&self.client, 0, "gold");
-        let line = format!("asset move {gold} 1 --to-ledger south --to {}", key(1).public());
-        for flags in ["--key shop.key", "--key shop.key --deadline 5m"] {
-            self.ledger.try_run(&format!("{line} {flags}")).unwrap();
-        }
+        let shards = [&south, &self.ledger]
+            .map(|ledger| json!({ "name": ledger.name, "urls": ledger.urls() }));
+        let list = json!({ "shards": shards });
+        fs::write(self.ledger.directory.join("shards.json"), list.to_string()).unwrap();
+        south
+    }
+
+    /// Runs the command without a URL. The error is its stderr.
+    fn run_on_shards(&self, line: &str) -> Result<(), String> {
+        let mut command = cairn("");
+        let output = command.args(line.split(' ')).current_dir(&self.ledger.directory).output();
+        let output = output.unwrap();
+        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        if output.status.success() { Ok(()) } else { Err(said) }
+    }
+
+    fn date_a_block_ahead(&mut self, ahead_ms: i64) {
+        self.stop();
+        self.set_clocks(ahead_ms);
+        self.start_nodes();
+        self.write();
+        self.set_clocks(0);
+        wait_ms(2000);
     }
 
     fn set_clocks(&self, ahead_ms: i64) {
@@ -304,7 +402,7 @@ impl Federation {
     fn write_at_the_right_time(&mut self) {
         for _ in 0..self.ledger.nodes.len() {
             let ahead_ms = self.write();
-            assert!(ahead_ms < 10_000, "a block is dated {ahead_ms} ms ahead");
+            assert!(ahead_ms.abs() < 10_000, "a block is dated {ahead_ms} ms ahead");
         }
     }
 

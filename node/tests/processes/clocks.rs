@@ -92,19 +92,19 @@ fn wrong_clocks_never_stop_the_chain() {
     let mut acknowledged = Vec::new();
     #[rustfmt::skip]
     let table = [
-        // clocks, whether blocks have the right time, which clocks
-        ([0, 0, 0, 0],    true,  "right"),
-        ([h, 0, 0, 0],    true,  "one ahead"),
-        ([0, -h, 0, 0],   true,  "one behind"),
-        ([0, 0, h, h],    true,  "half of them ahead"),
-        ([-h, -h, 0, 0],  false, "half of them behind"),
-        ([-h, -h, -h, 0], false, "all but one behind"),
-        ([h, h, 0, h],    true,  "all but one ahead"),
-        ([h, h, h, h],    true,  "all ahead"),
-        ([0, 0, 0, 0],    true,  "corrected"),
-        ([-h, h, 0, -h],  false, "each another"),
+        // clocks, which clocks
+        ([0, 0, 0, 0],    "right"),
+        ([h, 0, 0, 0],    "one ahead"),
+        ([0, -h, 0, 0],   "one behind"),
+        ([0, 0, h, h],    "half of them ahead"),
+        ([-h, -h, 0, 0],  "half of them behind"),
+        ([-h, -h, -h, 0], "all but one behind"),
+        ([h, h, 0, h],    "all but one ahead"),
+        ([h, h, h, h],    "all ahead"),
+        ([0, 0, 0, 0],    "corrected"),
+        ([-h, h, 0, -h],  "each another"),
     ];
-    for (offsets, is_right, which) in table {
+    for (offsets, which) in table {
         clocks.set(&offsets);
         // The validators learn the clocks of the others within seconds.
         until("all know the clocks of the others", || {
@@ -112,12 +112,12 @@ fn wrong_clocks_never_stop_the_chain() {
                 .nodes
                 .iter()
                 .zip(offsets)
-                .all(|(node, own)| reports_offset(node, own, &offsets))
+                .all(|(node, own)| reports_offset(node, own))
                 .then_some(())
         });
         acknowledged.extend(federation.each_commits());
         let ahead = last_block_ahead(&federation.nodes[0]);
-        assert!(!is_right || (-60_000..2000).contains(&ahead), "{which}: {ahead} ms ahead");
+        assert!((-60_000..2000).contains(&ahead), "{which}: {ahead} ms ahead");
     }
 
     // The clocks are changed continuously.
@@ -135,12 +135,8 @@ fn wrong_clocks_never_stop_the_chain() {
     federation.nothing_alarming();
 }
 
-/// Whether a node reports its own difference to the median of its peers, which leave out a jump forward.
-fn reports_offset(node: &Node, own: i64, all: &[i64; 4]) -> bool {
-    let mut others = all.to_vec();
-    others.remove(others.iter().position(|offset| *offset == own).unwrap());
-    others.sort_unstable();
-    let expected = own - others[1].min(0);
+/// Whether a node reports the offset of its clock. Its peers leave out their own jumps.
+fn reports_offset(node: &Node, expected: i64) -> bool {
     let says = node.status().and_then(|status| status["clock_offset_ms"].as_i64());
     says.is_some_and(|says| (says - expected).abs() < 1000)
 }

@@ -173,7 +173,7 @@ reasons! {
     UnprovenMarks,
     /// The validators order through different logs.
     SeveralLogs,
-    /// The clock of a node's machine has jumped ahead.
+    /// The clock of a node's machine has jumped.
     ClockJumped,
     /// The time of the last block is ahead of the clocks.
     LedgerTimeAhead,

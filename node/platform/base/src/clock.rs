@@ -36,25 +36,25 @@ pub fn unix_ns() -> u64 {
     u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// Unix time in milliseconds, without the jumps forward that this machine's clock has made since the first call. A node
-/// uses it for everything that cannot be undone.
+/// Unix time in milliseconds, without the jumps that this machine's clock has made since the first call. A node uses it
+/// for everything that cannot be undone.
 ///
-/// A jump is accepted once it has lasted for its own size, and at least ten minutes. A jump back is followed at once: it
-/// may correct a clock that was ahead at the start, and an early time does less harm than a late one.
+/// A jump is accepted once it has lasted for its own size, and at least ten minutes.
 pub fn steady_ms() -> u64 {
-    let mut detector = detector();
+    // Another thread's later reading can overtake this one, which at most delays the acceptance of a jump.
     let reading = read_both();
-    reading.unix_ms.unsigned_abs().saturating_sub(detector.jump_ms(reading))
+    let jump_ms = detector().jump_ms(reading);
+    u64::try_from(reading.unix_ms.saturating_sub(jump_ms)).unwrap_or(0)
 }
 
-/// How far this machine's clock is ahead of [`steady_ms`].
-pub fn jump_ms() -> u64 {
-    let mut detector = detector();
-    detector.jump_ms(read_both())
+/// How far this machine's clock is ahead of [`steady_ms`]. It is negative after a jump back.
+pub fn jump_ms() -> i64 {
+    let reading = read_both();
+    detector().jump_ms(reading)
 }
 
-/// Lets [`steady_ms`] follow a jump that [`jump_ms`] has returned, because other clocks confirm it.
-pub fn accept_jump(jump_ms: u64) {
+/// Lets [`steady_ms`] follow a jump that [`jump_ms`] has returned, because it was a correction.
+pub fn accept_jump(jump_ms: i64) {
     detector().accept(jump_ms);
 }
 

@@ -120,7 +120,7 @@ cairn_metrics::metrics! {
     duplicate_identity: Gauge = gauge("cairn_duplicate_identity", "boolean");
     /// Offset of this validator's clock from the median of its peers; positive if it is ahead.
     clock_offset: Real = real("cairn_clock_offset_seconds", "seconds");
-    /// How far this machine's clock has jumped ahead of the time that the node keeps, else 0.
+    /// How far this machine's clock has jumped from the time that the node keeps, else 0.
     clock_jump: Gauge = gauge("cairn_clock_jump_seconds", "seconds");
     /// How far the time of the last block is ahead of the clock; 0 up to a minute.
     ledger_ahead: Gauge = gauge("cairn_ledger_ahead_seconds", "seconds");

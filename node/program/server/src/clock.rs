@@ -12,10 +12,13 @@ use std::{
     time::Duration,
 };
 
-use cairn_api_types::{ClockStatus, NodeStatus};
-use cairn_base::clock::{self, Stopwatch};
+use cairn_api_types::{ClockStatus, attention::Attention};
+use cairn_base::{
+    clock::{self, Stopwatch},
+    files::{self, FileKind},
+};
 use cairn_chain::deterministic::PeerReports;
-use cairn_ledger::{block::Tip, ids::Height};
+use cairn_ledger::{block::Tip, ids::Height, limits::CLOCK_DRIFT_MS_MAX};
 use cairn_telemetry::metrics::value_of;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -60,7 +63,7 @@ struct Record {
     time_ms: u64,
     gap: Option<Gap>,
     /// The jump that the process has seen last, for `cairn doctor`.
-    jump_ms: u64,
+    jump_ms: i64,
 }
 
 /// A difference between the clock and [`Record::time_ms`].
@@ -69,6 +72,13 @@ struct Gap {
     /// Its first size, which is negative if the clock is behind. What is added later waits again.
     ms: i64,
     waited_ms: u64,
+}
+
+/// The time that the node keeps, and that of the clock after its jump.
+#[derive(Clone, Copy, Debug)]
+struct Jump {
+    from_ms: u64,
+    to_ms: u64,
 }
 
 impl ClockWatch {
@@ -109,20 +119,26 @@ impl ClockWatch {
     fn save(&self) {
         let text = serde_json::to_vec(&self.advance()).expect("it has only numbers");
         // With an older file, the next start only waits without need.
-        if let Err(error) = cairn_store::replace(&self.path, |file| file.write_all(&text)) {
+        if let Err(error) =
+            files::replace(&self.path, FileKind::State, |file| file.write_all(&text))
+        {
             tracing::debug!(target: LOG_TARGET, %error, "the time was not written");
         }
     }
 
-    /// Accepts a jump that has brought the clock to the time of the peers. They report their time without jumps, so
-    /// clocks that jump together confirm nothing.
-    fn accept_correction(&self) {
+    /// Accepts a jump that is evidently a correction. Peers report their time without jumps, so clocks that jump
+    /// together confirm nothing.
+    fn accept_correction(&self, tip: &Tip) {
         let jump_ms = clock::jump_ms();
-        let offset = self.reports.lock().as_ref().and_then(|reports| reports.clock_offset());
-        let agrees = offset.is_some_and(|offset| {
-            offset.ms.saturating_add_unsigned(jump_ms).unsigned_abs() <= PEERS_AGREE_MS
-        });
-        if jump_ms > 0 && agrees {
+        if jump_ms == 0 {
+            return;
+        }
+        let from_ms = clock::steady_ms();
+        let jump = Jump { from_ms, to_ms: from_ms.saturating_add_signed(jump_ms) };
+        let reports = self.reports.lock().clone();
+        let is_confirmed =
+            reports.is_some_and(|reports| reports.is_time_confirmed(jump.to_ms, PEERS_AGREE_MS));
+        if is_confirmed || self.advance().is_corrected_by(jump, tip.time_ms) {
             clock::accept_jump(jump_ms);
         }
     }
@@ -136,18 +152,13 @@ impl ClockWatch {
 }
 
 /// Publishes the state of the clock in the metrics, from which the status takes it, until `stop` changes.
-pub(crate) async fn keep_watching(
-    node: Arc<Node>,
-    status: watch::Receiver<NodeStatus>,
-    mut stop: watch::Receiver<bool>,
-) {
+pub(crate) async fn keep_watching(node: Arc<Node>, mut stop: watch::Receiver<bool>) {
     let mut before = ClockStatus::default();
     let mut last_save = Stopwatch::start();
     loop {
-        if status.borrow().quorum {
-            node.clock.accept_correction();
-        }
-        let now = node.clock.check(&node.query.tip());
+        let tip = node.query.tip();
+        node.clock.accept_correction(&tip);
+        let now = node.clock.check(&tip);
         node.metrics.clock_jump.set(value_of(now.clock_jump_seconds));
         node.metrics.ledger_ahead.set(value_of(now.ledger_ahead_seconds));
         node.metrics.expiry_wait.set(value_of(now.expiry_wait_seconds));
@@ -164,11 +175,18 @@ pub(crate) async fn keep_watching(
     }
 }
 
-/// The state of the clock for a stopped node. A jump counts while the clock is still that far ahead.
-pub(crate) fn examine(data: &Path, tip: &Tip) -> ClockStatus {
+/// What needs a person at a stopped node. A jump is left out if the clock cannot have it any more.
+pub(crate) fn examine(data: &Path, tip: &Tip) -> Vec<Attention> {
     let now_ms = clock::unix_ms();
-    let is_ahead = |record: &Record| now_ms.saturating_sub(record.time_ms) + 1000 >= record.jump_ms;
-    Record::read(data).filter(is_ahead).unwrap_or_default().status(tip, now_ms)
+    let may_last = |record: &Record| {
+        if record.jump_ms < 0 {
+            now_ms < record.time_ms
+        } else {
+            now_ms.saturating_sub(record.time_ms) + 1000 >= record.jump_ms.unsigned_abs()
+        }
+    };
+    let record = Record::read(data).filter(may_last).unwrap_or_default();
+    record.status(tip, now_ms).needs_attention_after_stop()
 }
 
 impl Record {
@@ -195,11 +213,27 @@ impl Record {
         }
     }
 
+    /// Whether this record or the last block shows that a jump has corrected the clock. A forward correction can be
+    /// too large, like the clock at a start, and then is a gap.
+    fn is_corrected_by(&self, jump: Jump, tip_ms: u64) -> bool {
+        let Jump { from_ms, to_ms } = jump;
+        let gap_ms = self.gap.map_or(0, |gap| gap.ms);
+        if to_ms < from_ms {
+            let undoes_gap = gap_ms > 0 && to_ms.saturating_add(CLOCK_DRIFT_MS_MAX) >= self.time_ms;
+            // Neither time dates the blocks of a ledger that is ahead of both.
+            undoes_gap || tip_ms.saturating_sub(from_ms) > LEDGER_AHEAD_MS_MAX
+        } else {
+            let ends_gap = gap_ms < 0 && to_ms.saturating_add(GAP_MS_MIN) > self.time_ms;
+            let was_behind = tip_ms.saturating_sub(from_ms) > CLOCK_DRIFT_MS_MAX;
+            ends_gap || (was_behind && to_ms.abs_diff(tip_ms) < GAP_MS_MIN)
+        }
+    }
+
     fn status(&self, tip: &Tip, now_ms: u64) -> ClockStatus {
         let ahead_ms = tip.time_ms.saturating_sub(now_ms);
         let waited_ms = self.gap.filter(|gap| gap.ms > 0).map_or(GAP_WAIT_MS, |gap| gap.waited_ms);
         ClockStatus {
-            clock_jump_seconds: self.jump_ms.saturating_add(500) / 1000,
+            clock_jump_seconds: self.jump_ms.unsigned_abs().saturating_add(500) / 1000,
             ledger_ahead_seconds: if ahead_ms > LEDGER_AHEAD_MS_MAX { ahead_ms / 1000 } else { 0 },
             expiry_wait_seconds: GAP_WAIT_MS.saturating_sub(waited_ms).div_ceil(1000),
         }
@@ -208,8 +242,8 @@ impl Record {
 
 fn log_changes(before: &ClockStatus, now: &ClockStatus) {
     if before.clock_jump_seconds == 0 && now.clock_jump_seconds > 0 {
-        let ahead_ms = now.clock_jump_seconds * 1000;
-        tracing::warn!(target: LOG_TARGET, ahead_ms, "this machine's clock has jumped ahead: keeps the earlier time");
+        let ahead_ms = clock::jump_ms();
+        tracing::warn!(target: LOG_TARGET, ahead_ms, "this machine's clock has jumped: keeps the previous time");
     } else if before.clock_jump_seconds > 0 && now.clock_jump_seconds == 0 {
         tracing::info!(target: LOG_TARGET, "follows this machine's clock again");
     }
@@ -228,6 +262,30 @@ mod tests {
 
     const START: u64 = 100 * YEAR;
     const YEAR: u64 = 365 * 24 * 60;
+
+    #[test]
+    fn only_an_evident_correction_is_accepted_at_once() {
+        #[rustfmt::skip]
+        let table = [
+            // Minutes: the clock at the start and after its jump, the last block; whether that is a correction.
+            (START,        START - 120,  START,        false, "back, before the last block"),
+            (START,        START + YEAR, START,        false, "forward"),
+            (START,        START + 5,    START,        false, "a little forward"),
+            (START + YEAR, START + 5,    START + YEAR, true,  "back from a gap"),
+            (START + YEAR, START - YEAR, START,        false, "back beyond the last run"),
+            (START,        START - 120,  START + YEAR, true,  "back on a ledger that is ahead"),
+            (0,            START + YEAR, START,        true,  "from 1970, after a long stop"),
+            (0,            START - YEAR, START,        false, "still behind"),
+            (START - 5,    START + 1,    START,        true,  "to the last block"),
+            (START - 5,    START + YEAR, START,        false, "far beyond the last block"),
+        ];
+        for (from, to, tip, expected, which) in table {
+            let mut record = Record { time_ms: START * 60_000, ..Record::default() };
+            record.advance(from * 60_000, 0);
+            let jump = Jump { from_ms: from * 60_000, to_ms: to * 60_000 };
+            assert_eq!(record.is_corrected_by(jump, tip * 60_000), expected, "{which}");
+        }
+    }
 
     #[test]
     fn a_gap_counts_only_after_an_hour_of_running() {

@@ -130,8 +130,9 @@ fn retry_transient<T>(ask: impl Fn() -> Result<T, SignerError>) -> Result<T, Sig
     }
 }
 
+/// Peers may have either time after a jump of the clock, and refuse a delegation that has expired by theirs.
 fn next_expiry() -> u64 {
-    clock::steady_ms() / 1000 + VALID_SECONDS
+    clock::unix_ms().max(clock::steady_ms()) / 1000 + VALID_SECONDS
 }
 
 fn log_signer_state(problem: Option<&SignerError>) {

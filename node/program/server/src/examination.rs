@@ -265,7 +265,7 @@ fn needs_attention(
         .map(|why| Attention::new(Cause::HistoryAtRisk, why))
         .chain(is_full.then(Attention::disk_full))
         .chain(frozen.unwrap_or_default())
-        .chain(crate::clock::examine(&config.data, &opened.store.tip()).needs_attention())
+        .chain(crate::clock::examine(&config.data, &opened.store.tip()))
         .collect()
 }
 

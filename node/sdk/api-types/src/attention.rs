@@ -51,7 +51,7 @@ pub enum Cause {
     UnprovenMarks,
     /// The validators order through different logs, because they do not share one TiKV and prefix.
     SeveralLogs,
-    /// The machine's clock has jumped ahead, and the node keeps its earlier time.
+    /// The machine's clock has jumped, and the node keeps its previous time.
     ClockJumped,
     /// The time of the last block is ahead of the clock.
     LedgerTimeAhead,

@@ -12,7 +12,7 @@ use crate::{
 /// The fields of the status about time. Each is absent while it is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClockStatus {
-    /// How far this machine's clock has jumped ahead. The node keeps its earlier time meanwhile.
+    /// How far this machine's clock has jumped, ahead or back. The node keeps its previous time meanwhile.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub clock_jump_seconds: u64,
     /// How far the time of the last block is ahead of the clock, if that is more than a minute.
@@ -40,7 +40,7 @@ impl ClockStatus {
         let mut all = Vec::new();
         if self.clock_jump_seconds > 0 {
             let message = format!(
-                "its clock has jumped ahead by {}: correct the clock, and do not start the node before that, because a start takes the new time for good; if the new time is right, restart the node",
+                "its clock has jumped by {}: correct the clock, and do not start the node before that, because a start takes the new time for good; if the new time is right, restart the node",
                 roughly(self.clock_jump_seconds)
             );
             all.push(Attention::new(Cause::ClockJumped, message));
@@ -53,6 +53,19 @@ impl ClockStatus {
             all.push(Attention::new(Cause::LedgerTimeAhead, message));
         }
         all
+    }
+
+    /// The same for a stopped node, whose clock may have been corrected since.
+    #[doc(hidden)]
+    pub fn needs_attention_after_stop(&self) -> Vec<Attention> {
+        let jump = (self.clock_jump_seconds > 0).then(|| {
+            let message = format!(
+                "its clock had jumped by {} when the node last ran: make sure that the clock is right before you start the node, because a start takes the clock's time for good",
+                roughly(self.clock_jump_seconds)
+            );
+            Attention::new(Cause::ClockJumped, message)
+        });
+        jump.into_iter().chain(Self { clock_jump_seconds: 0, ..*self }.needs_attention()).collect()
     }
 }
 

@@ -41,8 +41,8 @@ impl JumpDetector {
         }
     }
 
-    /// How far the wall clock is ahead by a jump that is not accepted. It is 0 after a jump back.
-    pub(super) fn jump_ms(&mut self, reading: Reading) -> u64 {
+    /// How far the wall clock is ahead by a jump that is not accepted. It is negative after a jump back.
+    pub(super) fn jump_ms(&mut self, reading: Reading) -> i64 {
         let moved_ms = reading.unix_ms - reading.uptime_ms - self.origin_ms;
         let direction = if moved_ms.abs() <= TOLERANCE_MS {
             Direction::WithinTolerance
@@ -55,15 +55,15 @@ impl JumpDetector {
             self.direction = direction;
             self.since_ms = reading.uptime_ms;
         }
-        if reading.uptime_ms - self.since_ms >= moved_ms.max(LASTING_MS) {
+        if reading.uptime_ms - self.since_ms >= moved_ms.abs().max(LASTING_MS) {
             *self = Self::new(reading);
         }
-        if self.direction == Direction::Forward { moved_ms.unsigned_abs() } else { 0 }
+        if self.direction == Direction::WithinTolerance { 0 } else { moved_ms }
     }
 
-    /// Accepts a jump forward of this size.
-    pub(super) fn accept(&mut self, jump_ms: u64) {
-        self.origin_ms = self.origin_ms.saturating_add_unsigned(jump_ms);
+    /// Accepts a jump of this size.
+    pub(super) fn accept(&mut self, jump_ms: i64) {
+        self.origin_ms = self.origin_ms.saturating_add(jump_ms);
     }
 }
 
@@ -84,11 +84,11 @@ mod tests {
         let mut detector = JumpDetector::new(reading(0, 0));
         let jumps =
             readings.into_iter().map(|(uptime, offset)| detector.jump_ms(reading(uptime, offset)));
-        i64::try_from(jumps.fold(0, |_, last| last) / 1000).unwrap()
+        jumps.fold(0, |_, last| last) / 1000
     }
 
     #[test]
-    fn a_jump_forward_counts_until_it_is_corrected_or_has_lasted() {
+    fn a_jump_counts_until_it_is_corrected_or_has_lasted() {
         #[rustfmt::skip]
         let table = [
             // uptimes and offsets, the jump after them
@@ -102,9 +102,10 @@ mod tests {
             (vec![(1, 20), (11 * MINUTE, 20)],                  0,    "a small one has lasted"),
             (vec![(1, HOUR), (HOUR + 1, HOUR)],                 0,    "it has lasted for its size"),
             (vec![(1, HOUR), (2, 0), (HOUR + 1, HOUR)],         HOUR, "a second jump begins anew"),
-            (vec![(1, -YEAR)],                                  0,    "back"),
+            (vec![(1, -YEAR)],                                  -YEAR, "back"),
             (vec![(1, -YEAR), (13, 0)],                         0,    "back, and corrected"),
-            (vec![(1, -YEAR), (HOUR, -YEAR), (HOUR, 0)],        YEAR, "back for good, then a jump"),
+            (vec![(1, -YEAR), (HOUR, -YEAR)],                   -YEAR, "a large jump back lasts"),
+            (vec![(1, -HOUR), (2 * HOUR, -HOUR), (YEAR, 0)],    HOUR, "back for good, then a jump"),
         ];
         for (readings, jump, which) in table {
             assert_eq!(jump_after(readings), jump, "{which}");

@@ -209,7 +209,7 @@ fn start_services(
     }
     tasks.push(tokio::spawn(keep_refilling(Arc::clone(node), stop.clone())));
     tasks.push(tokio::spawn(crate::block_tree::maintain(Arc::clone(node), stop.clone())));
-    tasks.push(tokio::spawn(keep_watching(Arc::clone(node), status.subscribe(), stop.clone())));
+    tasks.push(tokio::spawn(keep_watching(Arc::clone(node), stop.clone())));
     let purger = Purger::new(Arc::clone(node), Arc::clone(search), api.streams());
     let host = ErasingNode { node: Arc::clone(node), purger, status: status.clone() };
     tasks.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));

@@ -276,7 +276,7 @@ impl StatusReporter {
     /// The offset of this machine's clock, with the jump that the chain leaves out.
     pub(super) fn clock_offset(&self) -> Option<ClockOffset> {
         let offset = self.reports.clock_offset()?;
-        Some(ClockOffset { ms: offset.ms.saturating_add_unsigned(clock::jump_ms()), ..offset })
+        Some(ClockOffset { ms: offset.ms.saturating_add(clock::jump_ms()), ..offset })
     }
 
     fn describe_order(&self) -> String {

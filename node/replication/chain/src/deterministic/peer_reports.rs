@@ -74,6 +74,11 @@ impl PeerReports {
         self.peers.lock().clocks().offset(self.clock.unix_ms(), self.clock.now())
     }
 
+    /// Whether peers with more than a third of the total power have this time.
+    pub fn is_time_confirmed(&self, unix_ms: u64, within_ms: u64) -> bool {
+        self.peers.lock().clocks().is_confirmed(unix_ms, within_ms, self.clock.now())
+    }
+
     /// See [`ReportedPeers::is_voting`].
     pub fn is_peer_voting(&self, peer: Peer) -> bool {
         self.peers.lock().is_voting(peer)

@@ -145,6 +145,15 @@ impl Clocks {
         Some(ClockOffset { ms: saturating_i64(own_ms).saturating_sub(unix_ms), error_ms })
     }
 
+    /// Whether peers with more than a third of the total power have this time, so that a correct one is among them.
+    pub fn is_confirmed(&self, unix_ms: u64, within_ms: u64, now: Duration) -> bool {
+        let agreeing = self
+            .peer_samples(now)
+            .filter(|sample| sample.unix_ms.abs_diff(saturating_i64(unix_ms)) <= within_ms);
+        let power: u128 = agreeing.map(|sample| u128::from(sample.power)).sum();
+        power * 3 > self.powers.iter().copied().map(u128::from).sum()
+    }
+
     /// The median of all known clocks. `None` while another validator does not report the time: it is taken to run
     /// version 0.1.0, which judges proposals by its own clock alone. This validator then follows the same rule.
     /// A liar can cause that too, and gains only that a wrong clock here is no longer corrected.
@@ -223,6 +232,27 @@ mod tests {
 
     fn unix(offset: i64) -> u64 {
         u64::try_from(NOON + offset).unwrap()
+    }
+
+    #[test]
+    fn only_more_than_a_third_of_the_power_confirms_a_time() {
+        #[rustfmt::skip]
+        let table = [
+            // the powers, the peers that answer with the offsets of their clocks, whether they confirm the time
+            (vec![1, 1],       vec![(1, 0)],                    true),
+            (vec![1, 1],       vec![(2, 0)],                    false),
+            (vec![1, 1, 1],    vec![(1, 0)],                    false),
+            (vec![9, 1, 9],    vec![(1, 0)],                    false),
+            (vec![1, 1, 1, 1], vec![(1, 0), (2, HOUR)],         false),
+            (vec![1, 1, 1, 1], vec![(1, 0), (2, HOUR), (3, 9)], true),
+        ];
+        for (powers, peers, expected) in table {
+            let mut clocks = clocks(&powers, 0);
+            for (peer, offset) in peers {
+                clocks.record_reading(peer, unix(offset), at(0), at(0));
+            }
+            assert_eq!(clocks.is_confirmed(unix(0), 2000, at(0)), expected, "{powers:?}");
+        }
     }
 
     /// The clocks of each validator after they have exchanged the time, with these offsets. The validators in
