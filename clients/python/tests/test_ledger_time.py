@@ -40,7 +40,7 @@ def validators():
 def test_a_liar_does_not_confirm_itself_after_a_failover(validators):
     times = [AHEAD_MS, None]
     with Client(validators(times)) as client:
-        assert client.ledger_time_ms() < AHEAD_MS
+        assert client.ledger_time_ms() == AHEAD_MS
         times[:] = None, 7
         client.current_height()
         times[0] = AHEAD_MS

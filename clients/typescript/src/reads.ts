@@ -245,16 +245,18 @@ export class Reads {
     const { urls } = this.http.state
     if (time.claimedMs <= Date.now() + DRIFT_MS || urls.length === 1) return Math.max(Date.now(), time.claimedMs)
     // One validator alone could lock an escrow for years, so only as much counts as two URLs show.
-    let [highestMs, secondMs] = [0, 0]
+    let [highestMs, secondMs, answers] = [0, 0, 0]
     for (const url of urls) {
       if (time.confirmedMs !== undefined) break
       const status = await new Reads(this.http.alone(url, 0)).status().catch(() => undefined)
+      if (status) answers += 1
       const shownMs = Math.min(time.claimedMs, asTime(status?.time_ms ?? 0))
       secondMs = Math.max(secondMs, Math.min(highestMs, shownMs))
       highestMs = Math.max(highestMs, shownMs)
       if (secondMs >= time.claimedMs - DRIFT_MS) time.confirmedMs = secondMs
     }
-    return Math.max(Date.now(), time.confirmedMs ?? secondMs)
+    // The only validator that answers is believed like an only URL, until another one does.
+    return Math.max(Date.now(), time.confirmedMs ?? (answers === 1 ? highestMs : secondMs))
   }
 
   #noteBlockTime(ms: number): NonNullable<Http['state']['blockTime']> {

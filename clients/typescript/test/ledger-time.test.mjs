@@ -20,7 +20,7 @@ function validators(times) {
 test('a liar does not confirm itself after a failover', async () => {
   const times = [AHEAD_MS, null]
   const client = new Client(...validators(times))
-  assert.ok((await client.ledgerTimeMs()) < AHEAD_MS)
+  assert.equal(await client.ledgerTimeMs(), AHEAD_MS)
   times.splice(0, 2, null, 7)
   await client.status()
   times[0] = AHEAD_MS

@@ -303,15 +303,16 @@ class Session:
         confirmed_ms = self._block_ms.get("confirmed") or 0
         if confirmed_ms >= claimed_ms - _DRIFT_MS:
             return min(claimed_ms, confirmed_ms)
-        times = [0, 0]
+        times: list[int] = []
         for url in [first := self.url, *self.others(first)]:
             with suppress(CairnError):
                 times.append((yield from Session([url], 0, OPINION_S, OPINION_S)._read_block_time()))
-            confirmed_ms = min(claimed_ms, sorted(times)[-2])
+            confirmed_ms = min(claimed_ms, sorted([0, 0, *times])[-2])
             if confirmed_ms >= claimed_ms - _DRIFT_MS:
                 self._block_ms.put("confirmed", confirmed_ms)
-                break
-        return confirmed_ms
+                return confirmed_ms
+        # The only validator that answers is believed like an only URL, until another one does.
+        return min(claimed_ms, times[0]) if len(times) == 1 else confirmed_ms
 
     def time_of_shard(self, chain: str) -> Flow[int]:
         """The `ledger_time_ms` of the shard with this chain. It is 0 if there is none, or if it is down."""

@@ -20,7 +20,7 @@ pub(crate) struct ConfirmedTime {
 
 impl Client {
     /// The time from which to count a deadline, in milliseconds since 1970: this machine's clock, or the time of the
-    /// last block if that is later. A later time needs a proof if reads are certified, and else two of several URLs.
+    /// last block if that is later. A later time needs a proof if reads are certified, and else two of the URLs that answer.
     pub fn ledger_time_ms(&self) -> Result<u64> {
         let claimed_ms = self.status_with_protocol()?.time_ms;
         let now_ms = clock::unix_ms();
@@ -40,7 +40,12 @@ impl Client {
         let enough_ms = claimed_ms.saturating_sub(CLOCK_DRIFT_MS_MAX);
         let shown_ms = match &self.0.certified {
             Some((trust, max_age)) => self.proven_time(trust, *max_age).unwrap_or(0),
-            None => self.second_latest_time(enough_ms),
+            None => match self.block_times(enough_ms)[..] {
+                // The only validator that answers is believed like an only URL, until another one does.
+                [only_ms] => return claimed_ms.min(only_ms),
+                [.., second_ms, _] => second_ms,
+                [] => 0,
+            },
         };
         let confirmed_ms = claimed_ms.min(shown_ms);
         if confirmed_ms >= enough_ms {
@@ -54,19 +59,18 @@ impl Client {
         latest_block_time_ms(&self.certified_read("/api/v2/validators", trust, max_age).ok()?.json)
     }
 
-    /// Asks each URL once, until two show `enough_ms`.
-    fn second_latest_time(&self, enough_ms: u64) -> u64 {
-        let mut latest_ms = 0;
-        let mut second_ms = 0;
+    /// Asks each URL once, until two show `enough_ms`. Returns the times in ascending order.
+    fn block_times(&self, enough_ms: u64) -> Vec<u64> {
+        let mut times = Vec::new();
         for at in self.in_turn() {
             let Ok(status) = self.only(at, CONFIRMATION_WITHIN).status() else { continue };
-            second_ms = second_ms.max(status.time_ms.min(latest_ms));
-            latest_ms = latest_ms.max(status.time_ms);
-            if second_ms >= enough_ms {
+            times.push(status.time_ms);
+            times.sort_unstable();
+            if matches!(times[..], [.., second_ms, _] if second_ms >= enough_ms) {
                 break;
             }
         }
-        second_ms
+        times
     }
 }
 
@@ -95,6 +99,14 @@ mod tests {
         let mut status: Value = serde_json::from_str(&crate::status_of(4, true)).unwrap();
         status["time_ms"] = time_ms.into();
         Stub::start(vec![(200, &*status.to_string().leak()); 3])
+    }
+
+    #[test]
+    fn the_only_validator_that_answers_is_believed() {
+        let ahead = validator(AHEAD_MS);
+        let down = Stub::start(vec![(503, "{}"); 9]);
+        let client = Client::builder([&ahead.url, &down.url]).build().unwrap();
+        assert_eq!(client.ledger_time_ms().unwrap(), AHEAD_MS);
     }
 
     #[test]
