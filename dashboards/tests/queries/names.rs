@@ -27,6 +27,9 @@ const TARGET_LABELS: &[&str] = &[
 const NOT_SHOWN: &[(&str, &str)] = &[
     ("process_virtual_memory_bytes", "address space costs nothing and limits nothing"),
     ("cairn_accounts_height", "by default the index is behind whenever nothing reads it"),
+    ("cairn_clock_jump_seconds", "its alert matters; the offset between clocks is shown"),
+    ("cairn_ledger_ahead_seconds", "it is 0 unless its alert fires"),
+    ("cairn_expiry_wait_seconds", "the wait ends by itself within an hour"),
     ("cairn_reads_only", "the free space, which decides it, is shown"),
     (
         "cairn_search_repairs_total",
