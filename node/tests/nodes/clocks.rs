@@ -101,6 +101,20 @@ fn data_expires_an_hour_after_a_long_stop() {
 }
 
 #[test]
+fn a_new_volume_waits_after_a_gap_like_its_peers() {
+    cairn_simulator::run_in_simulator!();
+    let mut federation = Federation::start(0, 4);
+    federation.stop();
+    federation.set_clocks(30 * DAY_MS);
+    federation.start_nodes();
+    federation.write();
+    federation.ledger.nodes[0].lose_volume();
+    federation.start_nodes();
+    wait_ms(3 * TURNS_MS);
+    federation.assert_nothing_expired();
+}
+
+#[test]
 fn a_correction_after_the_start_is_followed_at_once() {
     cairn_simulator::run_in_simulator!();
     let mut federation = Federation::start(0, 1);

@@ -2,13 +2,17 @@
 //!
 //! [`cairn_base::clock::steady_ms`] leaves out a jump while the process runs. A start cannot tell a wrong clock from a long
 //! stop, so the node also keeps its time in a file. After a *gap* between that time and the clock, blocks follow the clock
-//! at once, but data expires by the earlier time for a while.
+//! at once, but data expires by the earlier time for a while. A node without that file, as on a new volume, looks for the
+//! gap in its blocks.
 
 use std::{
     fs,
     io::Write,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -19,6 +23,7 @@ use cairn_base::{
 };
 use cairn_chain::deterministic::PeerReports;
 use cairn_ledger::{block::Tip, ids::Height, limits::CLOCK_DRIFT_MS_MAX};
+use cairn_store::Store;
 use cairn_telemetry::metrics::value_of;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -52,6 +57,8 @@ pub(crate) struct ClockWatch {
     path: PathBuf,
     /// The record, and when it was advanced last. That clock counts no sleep, so a long sleep is a gap too.
     record: Mutex<(Record, Stopwatch)>,
+    /// False while the node had no file, and lacks the blocks that stand in for it. Nothing expires meanwhile.
+    has_past: AtomicBool,
     /// Those of the current epoch. An observer has none.
     reports: Mutex<Option<Arc<PeerReports>>>,
 }
@@ -82,15 +89,33 @@ struct Jump {
 }
 
 impl ClockWatch {
-    /// Must be called before the node stores a block, because the last block's time stands in for a missing file.
-    pub(crate) fn open(data: &Path, tip: &Tip) -> Self {
-        let time_ms = if tip.height > Height(0) { tip.time_ms } else { clock::steady_ms() };
-        let mut record = Record::read(data).unwrap_or(Record { time_ms, ..Record::default() });
-        record.jump_ms = 0;
-        let record = Mutex::new((record, Stopwatch::start()));
-        let watch = Self { path: data.join(FILE), record, reports: Mutex::default() };
+    pub(crate) fn open(data: &Path) -> Self {
+        let saved = Record::read(data);
+        let new = Record { time_ms: clock::steady_ms(), ..Record::default() };
+        let record = Record { jump_ms: 0, ..saved.unwrap_or(new) };
+        let watch = Self {
+            path: data.join(FILE),
+            record: Mutex::new((record, Stopwatch::start())),
+            has_past: AtomicBool::new(saved.is_some()),
+            reports: Mutex::default(),
+        };
         watch.save();
         watch
+    }
+
+    /// Begins the record of a node that had none. The last blocks may be dated by wrong clocks, so it begins with a block
+    /// that is older than the wait.
+    fn take_past_from(&self, store: &dyn Store) {
+        let now_ms = clock::steady_ms();
+        let time_ms =
+            time_of_block_before(store, now_ms.saturating_sub(GAP_WAIT_MS)).unwrap_or(now_ms);
+        *self.record.lock() = (Record { time_ms, ..Record::default() }, Stopwatch::start());
+        self.has_past.store(true, Ordering::SeqCst);
+        self.save();
+    }
+
+    fn has_past(&self) -> bool {
+        self.has_past.load(Ordering::SeqCst)
     }
 
     /// From now on it compares the clock with those in these reports.
@@ -101,6 +126,9 @@ impl ClockWatch {
     /// The Unix time for erasure and pruning. It is never after the time of the next block, which would refuse an
     /// early erasure.
     pub(crate) fn expiry_ms(&self) -> u64 {
+        if !self.has_past() {
+            return 0;
+        }
         self.advance().time_ms.min(self.block_time_ms()).min(clock::steady_ms())
     }
 
@@ -117,6 +145,9 @@ impl ClockWatch {
     }
 
     fn save(&self) {
+        if !self.has_past() {
+            return;
+        }
         let text = serde_json::to_vec(&self.advance()).expect("it has only numbers");
         // With an older file, the next start only waits without need.
         if let Err(error) =
@@ -156,6 +187,12 @@ pub(crate) async fn keep_watching(node: Arc<Node>, mut stop: watch::Receiver<boo
     let mut before = ClockStatus::default();
     let mut last_save = Stopwatch::start();
     loop {
+        if !node.clock.has_past()
+            && node.catching_up.pending_because().is_none()
+            && node.store.incomplete_because().is_none()
+        {
+            block_in_place(|| node.clock.take_past_from(&*node.store));
+        }
         let tip = node.query.tip();
         node.clock.accept_correction(&tip);
         let now = node.clock.check(&tip);
@@ -173,6 +210,22 @@ pub(crate) async fn keep_watching(node: Arc<Node>, mut stop: watch::Receiver<boo
             return block_in_place(|| node.clock.save());
         }
     }
+}
+
+/// The time of the last block up to `limit_ms`, or else of the first block that can be read. `None` without blocks.
+fn time_of_block_before(store: &dyn Store, limit_ms: u64) -> Option<u64> {
+    let time_of = |height| store.time_of(Height(height)).ok().flatten();
+    let mut low = store.pruned_to().0;
+    let mut high = store.tip().height.0;
+    while low < high {
+        let middle = high - (high - low) / 2;
+        if time_of(middle).is_none_or(|time_ms| time_ms <= limit_ms) {
+            low = middle
+        } else {
+            high = middle - 1
+        }
+    }
+    time_of(low).or_else(|| time_of(low + 1))
 }
 
 /// What needs a person at a stopped node. A jump is left out if the clock cannot have it any more.

@@ -100,7 +100,7 @@ impl Running {
             linker,
             pruner,
             catching_up: Arc::new(CatchingUp::open(&config.data)),
-            clock: block_in_place(|| ClockWatch::open(&config.data, &store.tip())),
+            clock: block_in_place(|| ClockWatch::open(&config.data)),
             config,
             genesis,
             member_key,
