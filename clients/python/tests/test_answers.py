@@ -127,7 +127,8 @@ def test_a_pruned_voucher_goes_to_the_home_that_its_id_proves():
 
     def term(claimed, *rest):
         page = 200, {"items": [{"home": {"chain_id": chain, "asset_id": claimed}}]}
-        return play(_term(new_session(), move, chain, [KEY]), [(410, {})] * 3 + [OK, page, *rest])[0]
+        script = [(200, {"time_ms": 7}), *[(410, {})] * 3, OK, page, *rest]
+        return play(_term(new_session(), move, chain, [KEY]), script)[0]
 
     assert term(asset, (404, {}))["home_asset"] == asset
     assert type(term("9" * 64)) is InvalidAnswer
