@@ -114,6 +114,23 @@ fn a_validator_waits_for_a_block_that_is_damaged_in_the_backup() {
 }
 
 #[test]
+fn later_blocks_are_not_forgotten_while_the_backup_is_away() {
+    run_in_simulator!();
+    let (mut ledger, later) = behind_the_backup(&["alice"]);
+    let (first_file, intact) = damage_first_file(&ledger);
+    ledger.nodes[0].start();
+    reports(&ledger.nodes[0], "it needs a person", |status| !status.needs_attention().is_empty());
+    ledger.nodes[0].stop();
+    rename(&ledger, "backup", "away");
+    ledger.nodes[0].start();
+    stays_in_conflict(&mut ledger, "is damaged or out of reach");
+
+    rename(&ledger, "away", "backup");
+    fs::write(&first_file, intact).unwrap();
+    continues_with(&ledger, &later);
+}
+
+#[test]
 fn a_validator_waits_for_later_blocks_that_only_the_manifest_shows() {
     run_in_simulator!();
     let (mut ledger, _) = behind_the_backup(&["alice"]);
@@ -122,7 +139,10 @@ fn a_validator_waits_for_later_blocks_that_only_the_manifest_shows() {
     }
     ledger.nodes[0].start();
     stays_in_conflict(&mut ledger, "is damaged or out of reach");
+    ledger.nodes[0].stop();
+    rename(&ledger, "backup", "away");
     ledger.nodes[0].start();
+    stays_in_conflict(&mut ledger, "is damaged or out of reach");
     ledger.recover(" --discard-undecided");
     write(&ledger, "after the recovery");
 }

@@ -13,12 +13,15 @@
 //! | has another decided block at one of its heights | signs nothing in this epoch, unless a recovery chose its branch |
 //! | cannot be read, or claims blocks without a valid certificate | signs after [`RESULT_WITHIN`], and compares again |
 //!
+//! Later blocks are [remembered](missing), so they count also if the backup is gone at the next start.
+//!
 //! Only a voter compares. A restored directory has no registered key, so a restore to an earlier block stays there,
 //! and the recovery that follows it abandons the backup's later blocks.
 //!
 //! The chain verifies and executes each block of the backup like one from a peer.
 
 mod comparison;
+mod missing;
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -36,7 +39,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use self::comparison::{BackupEnd, Comparison, Evidence, Inconclusive, LaterBlocks};
+use self::{
+    comparison::{BackupEnd, Comparison, Evidence, Inconclusive, LaterBlocks},
+    missing::MissingBlocks,
+};
 use crate::{LOG_TARGET, config::Config, epoch::Node, start::OpenedNode};
 
 /// How long the first epoch waits for the manifest, so that an ordinary start signs and serves from its first moment.
@@ -117,11 +123,14 @@ pub(crate) async fn examine(config: &Config, node: &OpenedNode) -> BackupStandin
     let Some(place) = config.pruning_backup() else { return BackupStanding::Clear };
     let store = Arc::clone(&node.store);
     let comparison = Comparison::new(place, &node.genesis, store, Arc::clone(&node.history));
+    let missing = MissingBlocks::read(&config.data, &node.history);
+    let tip = node.store.tip().height;
+    let lacks_next = BackupStanding::Lacks(tip.next());
     match timeout(RESULT_WITHIN, comparison.compare()).await {
         Ok(Ok(Evidence::Later(later))) if later.has_next => BackupStanding::Behind,
-        Ok(Ok(Evidence::Later(_)) | Err(Inconclusive::Listed { .. })) => {
-            BackupStanding::Lacks(node.store.tip().height.next())
-        }
+        Ok(Ok(Evidence::Later(_)) | Err(Inconclusive::Listed { .. })) => lacks_next,
+        Ok(Ok(Evidence::Nothing)) if tip < missing.proven() => lacks_next,
+        Ok(Err(_)) | Err(_) if tip < missing.last() => lacks_next,
         Ok(Ok(Evidence::Forked(height))) => BackupStanding::Forked(height),
         Ok(Ok(Evidence::Abandoned(height))) => BackupStanding::Abandoned(height),
         Ok(Ok(Evidence::Nothing) | Err(_)) | Err(_) => BackupStanding::Clear,
@@ -131,6 +140,7 @@ pub(crate) async fn examine(config: &Config, node: &OpenedNode) -> BackupStandin
 /// The comparisons of one epoch, before its chain has started.
 pub(crate) struct BackupCheck {
     comparison: Comparison,
+    missing: MissingBlocks,
     pruner: Arc<Pruner>,
     query: Arc<Query>,
     /// It outlives the epoch.
@@ -153,11 +163,13 @@ impl BackupCheck {
         let store = Arc::clone(&node.store);
         let comparison = Comparison::new(place, &node.genesis, store, Arc::clone(history));
         let is_clear = *standing.borrow() == BackupStanding::Clear;
+        let missing = MissingBlocks::read(&node.config.data, history);
         if !is_clear {
             // Evidence counts only with the validators that have verified it, so each epoch finds it anew.
             let end = timeout(MANIFEST_WITHIN, comparison.read_unknown_end()).await;
             standing.send_replace(match end {
-                Ok(Ok(None)) => BackupStanding::Clear,
+                _ if node.store.tip().height < missing.last() => BackupStanding::Unchecked,
+                Ok(Ok(None) | Err(Inconclusive::NoBackup)) => BackupStanding::Clear,
                 _ => BackupStanding::Unchecked,
             });
         } else if !matches!(role, Role::Voter(..)) {
@@ -166,6 +178,7 @@ impl BackupCheck {
         let pruner = Arc::clone(&node.pruner);
         Some(Self {
             comparison,
+            missing,
             pruner,
             query: Arc::clone(&node.query),
             standing: standing.clone(),
@@ -182,8 +195,6 @@ impl BackupCheck {
             check: self,
             chain,
             status,
-            proven: Height(0),
-            listed: Height(0),
             unchecked_since: Stopwatch::start(),
             logged: None,
         };
@@ -195,10 +206,6 @@ struct CheckTask {
     check: BackupCheck,
     chain: ChainHandle,
     status: watch::Receiver<NodeStatus>,
-    /// The highest block whose certificate the backup has shown. No outage or later manifest takes it back.
-    proven: Height,
-    /// The last block that the manifest lists and that could not be read.
-    listed: Height,
     /// Counts while the standing is [`BackupStanding::Unchecked`].
     unchecked_since: Stopwatch,
     /// The last failure that was logged.
@@ -209,20 +216,29 @@ impl CheckTask {
     async fn run(mut self) {
         let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_MAX);
         let mut judged = None;
+        if self.tip() < self.proven() {
+            self.chain.withhold_key(self.proven());
+        }
         loop {
             let end = self.wait_for_cause(judged).await;
-            let failure = match self.compare().await {
+            let result = match self.compare().await {
+                Err(Inconclusive::NoBackup) if self.tip() >= self.check.missing.last() => {
+                    Ok(Evidence::Nothing)
+                }
+                result => result,
+            };
+            let failure = match result {
                 Ok(Evidence::Forked(height)) => return self.halt(BackupStanding::Forked(height)),
                 Ok(Evidence::Abandoned(height)) => {
                     return self.halt(BackupStanding::Abandoned(height));
                 }
                 Ok(Evidence::Later(later)) => self.catch_up(later).await.err(),
-                Ok(Evidence::Nothing) if self.tip() < self.proven => {
+                Ok(Evidence::Nothing) if self.tip() < self.proven() => {
                     Some(Inconclusive::Unreadable("it has become shorter".to_owned()))
                 }
                 Ok(Evidence::Nothing) => {
                     judged = end;
-                    self.listed = Height(0);
+                    self.check.missing.set_listed(Height(0));
                     self.release();
                     None
                 }
@@ -252,7 +268,7 @@ impl CheckTask {
     /// Releases the key meanwhile, if the result of an unchecked validator is overdue.
     async fn compare(&self) -> Result<Evidence, Inconclusive> {
         let mut comparing = pin!(self.check.comparison.compare());
-        if self.standing() == BackupStanding::Unchecked {
+        if self.standing() == BackupStanding::Unchecked && self.tip() >= self.check.missing.last() {
             let left = RESULT_WITHIN.saturating_sub(self.unchecked_since.elapsed());
             if let Ok(result) = timeout(left.max(ATTEMPT_MIN), &mut comparing).await {
                 return result;
@@ -264,12 +280,12 @@ impl CheckTask {
 
     /// Withholds the key, and returns when the store has the later blocks.
     async fn catch_up(&mut self, later: LaterBlocks) -> Result<(), Inconclusive> {
-        self.proven = self.proven.max(later.proven);
-        self.chain.withhold_key(self.proven);
+        self.check.missing.raise_proven(later.proven);
+        self.chain.withhold_key(self.proven());
         if later.has_next || !matches!(self.standing(), BackupStanding::Lacks(_)) {
             self.check.standing.send_replace(BackupStanding::Behind);
         }
-        self.wait_for_peers(self.proven).await;
+        self.wait_for_peers(self.proven()).await;
         let first = self.tip().next();
         if first <= later.claimed {
             self.take_blocks(first, later.claimed).await?;
@@ -305,8 +321,8 @@ impl CheckTask {
             if height == first {
                 tracing::warn!(target: LOG_TARGET, height = height.0, "takes later blocks from its backup");
             }
-            if height > self.proven {
-                self.proven = height;
+            if height > self.proven() {
+                self.check.missing.raise_proven(height);
                 self.chain.withhold_key(height);
             }
             self.chain.offer_block(block);
@@ -325,11 +341,11 @@ impl CheckTask {
         }
         let tip = self.tip();
         if let Inconclusive::Listed { last, .. } = failure {
-            self.listed = *last;
+            self.check.missing.set_listed(*last);
         }
         // A validator that signs already is no old copy. Nor does a vote make a fork that the others can do without.
         let may_fork = self.standing() != BackupStanding::Clear && !self.status.borrow().quorum;
-        if tip < self.proven || (tip < self.listed && may_fork) {
+        if tip < self.proven() || (tip < self.check.missing.listed() && may_fork) {
             self.check.standing.send_replace(BackupStanding::Lacks(tip.next()));
             self.check.query.reaches(tip.next(), pause).await;
             return;
@@ -372,6 +388,10 @@ impl CheckTask {
 
     fn standing(&self) -> BackupStanding {
         *self.check.standing.borrow()
+    }
+
+    fn proven(&self) -> Height {
+        self.check.missing.proven()
     }
 
     fn tip(&self) -> Height {

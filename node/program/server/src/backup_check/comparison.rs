@@ -56,6 +56,8 @@ pub(super) struct LaterBlocks {
 pub(super) enum Inconclusive {
     #[error(transparent)]
     Manifest(#[from] Error),
+    #[error("its place has no backup")]
+    NoBackup,
     #[error("{0}")]
     Unreadable(String),
     /// The manifest lists blocks after the store's last one, up to `last`, and they cannot be read.
@@ -94,7 +96,7 @@ impl Comparison {
         (!is_known).then_some(BackupEnd { height, block })
     }
 
-    /// Reads the manifest for [`Self::unknown_end`]. A place without a backup has no end.
+    /// Reads the manifest for [`Self::unknown_end`].
     pub(super) async fn read_unknown_end(&self) -> Result<Option<BackupEnd>, Inconclusive> {
         let place = self.place.clone();
         let mut opened = download(move |send| {
@@ -104,7 +106,7 @@ impl Comparison {
         match opened.next().await {
             Ok(manifest) => Ok(self.unknown_end(&manifest)),
             Err(Inconclusive::Manifest(Error::Backup { fault: BackupFault::Missing, .. })) => {
-                Ok(None)
+                Err(Inconclusive::NoBackup)
             }
             Err(why) => Err(why),
         }
