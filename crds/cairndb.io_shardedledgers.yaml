@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 4a91547ae9a53a6b951f535b9c111509
+    cairndb.io/schema-hash: cced41609df893824bb331ba11f18e17
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -3342,10 +3342,10 @@ spec:
                       runs on. paused takes precedence. False by default.
                     type: boolean
                   tikv:
-                    description: The TiKV cluster, if `order` or `store` uses one. The operator does not run it.
+                    description: The TiKV cluster, if `order` or `store` uses one.
                     properties:
                       keyPrefix:
-                        description: "Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed."
+                        description: "Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed. With managed, the name of this object by default."
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
@@ -3362,8 +3362,189 @@ spec:
                         x-kubernetes-validations:
                         - message: a keyspace must be 1 to 64 letters, digits, - and _, for example "ledgers"
                           rule: self.matches('^[-A-Za-z0-9_]+$')
+                      managed:
+                        description: >-
+                          The operator runs a TiKV for this ledger; {} has the defaults. See
+                          docs/guides/tikv.md. None by default.
+                        properties:
+                          nodeSelector:
+                            additionalProperties:
+                              maxLength: 63
+                              type: string
+                            description: Labels that a server's node must have. spec.nodeSelector by default.
+                            maxProperties: 32
+                            type: object
+                          pd:
+                            description: >-
+                              The three PDs, which know where the data is. By default each has 2Gi, and
+                              requests 100m and 256Mi.
+                            properties:
+                              image:
+                                description: >-
+                                  The image, with its tag. By default the one that the servers run, and PingCAP's
+                                  v8.5.7 for new ones.
+                                maxLength: 455
+                                minLength: 1
+                                type: string
+                              resources:
+                                description: CPU and memory of each server. They replace the default as a whole.
+                                properties:
+                                  limits:
+                                    additionalProperties:
+                                      pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                      x-kubernetes-int-or-string: true
+                                    description: The most that the container may use, by resource. None by default.
+                                    maxProperties: 16
+                                    type: object
+                                  requests:
+                                    additionalProperties:
+                                      pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                      x-kubernetes-int-or-string: true
+                                    description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                                    maxProperties: 16
+                                    type: object
+                                type: object
+                              storage:
+                                description: The volume of each server.
+                                properties:
+                                  size:
+                                    description: Its least size, such as 100Gi. A volume grows, and never shrinks.
+                                    maxLength: 24
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: >-
+                                        a size must be more than 0, with a suffix such as Ki, Mi, Gi or Ti, for example
+                                        "20Gi"
+                                      rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                                  storageClassName:
+                                    description: StorageClass of new volumes. That of spec.storage.data by default.
+                                    maxLength: 253
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a class is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                      rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                required:
+                                - size
+                                type: object
+                            type: object
+                          restartedAt:
+                            description: >-
+                              Any text, such as the time. A change restarts the servers, one at a time. None
+                              by default.
+                            maxLength: 64
+                            type: string
+                          stores:
+                            description: >-
+                              The stores, three of which have each key. By default each has 20Gi, requests
+                              250m and 1Gi, and may use 2Gi.
+                            properties:
+                              config:
+                                description: >-
+                                  Text in TOML that is merged over the operator's tikv.toml, except for security.
+                                  None by default.
+                                maxLength: 16384
+                                type: string
+                              image:
+                                description: >-
+                                  The image, with its tag. By default the one that the servers run, and PingCAP's
+                                  v8.5.7 for new ones.
+                                maxLength: 455
+                                minLength: 1
+                                type: string
+                              replicas:
+                                description: "Their least number: 3 to 64. A store that has a volume is never removed. 3 by default."
+                                maximum: 64
+                                minimum: 3
+                                type: integer
+                              resources:
+                                description: CPU and memory of each server. They replace the default as a whole.
+                                properties:
+                                  limits:
+                                    additionalProperties:
+                                      pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                      x-kubernetes-int-or-string: true
+                                    description: The most that the container may use, by resource. None by default.
+                                    maxProperties: 16
+                                    type: object
+                                  requests:
+                                    additionalProperties:
+                                      pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                      x-kubernetes-int-or-string: true
+                                    description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                                    maxProperties: 16
+                                    type: object
+                                type: object
+                              storage:
+                                description: The volume of each server.
+                                properties:
+                                  size:
+                                    description: Its least size, such as 100Gi. A volume grows, and never shrinks.
+                                    maxLength: 24
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: >-
+                                        a size must be more than 0, with a suffix such as Ki, Mi, Gi or Ti, for example
+                                        "20Gi"
+                                      rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                                  storageClassName:
+                                    description: StorageClass of new volumes. That of spec.storage.data by default.
+                                    maxLength: 253
+                                    type: string
+                                    x-kubernetes-validations:
+                                    - message: a class is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                      rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                required:
+                                - size
+                                type: object
+                            type: object
+                          tolerations:
+                            description: Taints that the servers tolerate. spec.tolerations by default.
+                            items:
+                              description: >-
+                                The pod this Toleration is attached to tolerates any taint that matches the
+                                triple <key,value,effect> using the matching operator <operator>.
+                              properties:
+                                effect:
+                                  description: >-
+                                    Effect indicates the taint effect to match. Empty means match all taint
+                                    effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                                  maxLength: 1024
+                                  type: string
+                                key:
+                                  description: >-
+                                    Key is the taint key that the toleration applies to. Empty means match all
+                                    taint keys. If the key is empty, operator must be Exists; this combination means to
+                                    match all values and all keys.
+                                  maxLength: 1024
+                                  type: string
+                                operator:
+                                  description: >-
+                                    Operator represents a key's relationship to the value. Valid operators are
+                                    Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so
+                                    that a pod can tolerate all taints of a particular category.
+                                  maxLength: 1024
+                                  type: string
+                                tolerationSeconds:
+                                  description: >-
+                                    TolerationSeconds represents the period of time the toleration (which must be
+                                    of effect NoExecute, otherwise this field is ignored) tolerates the taint. By
+                                    default, it is not set, which means tolerate the taint forever (do not evict). Zero
+                                    and negative values will be treated as 0 (evict immediately) by the system.
+                                  format: int64
+                                  type: integer
+                                value:
+                                  description: >-
+                                    Value is the taint value the toleration matches to. If the operator is Exists,
+                                    the value should be empty, otherwise just a regular string.
+                                  maxLength: 1024
+                                  type: string
+                              type: object
+                            maxItems: 32
+                            type: array
+                            x-kubernetes-list-type: atomic
+                        type: object
                       pdEndpoints:
-                        description: "Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the others."
+                        description: "Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the others. None by default."
                         items:
                           maxLength: 261
                           type: string
@@ -3394,17 +3575,22 @@ spec:
                         required:
                         - secretName
                         type: object
-                    required:
-                    - keyPrefix
-                    - pdEndpoints
                     type: object
                     x-kubernetes-validations:
                     - message: "set exactly one of tls and plaintext: true; plaintext is for networks that you trust"
-                      rule: has(self.tls) != self.plaintext
+                      rule: has(self.managed) || has(self.tls) != self.plaintext
                     - message: "keyspace is immutable, because it says where the ledger's data is: restore a backup into another object instead"
                       rule: >-
                         has(self.keyspace) == has(oldSelf.keyspace) && (!has(self.keyspace) ||
                         self.keyspace == oldSelf.keyspace)
+                    - message: >-
+                        set either managed, without pdEndpoints, keyspace, tls and plaintext, or the
+                        pdEndpoints and keyPrefix of an existing TiKV
+                      rule: "has(self.managed) ? !has(self.pdEndpoints) && !has(self.tls) && !has(self.keyspace) && !self.plaintext : has(self.pdEndpoints) && has(self.keyPrefix)"
+                    - message: "managed and keyPrefix cannot be added or removed, because they say where the ledger's data is: remove tikv first, and wait until status.store is Embedded"
+                      rule: >-
+                        has(self.managed) == has(oldSelf.managed) && has(self.keyPrefix) ==
+                        has(oldSelf.keyPrefix)
                   tolerations:
                     description: Taints that the validators tolerate. None by default.
                     items:
@@ -3854,11 +4040,16 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .tikv
-                  message: "order.type or store.type is TiKV, but tikv is missing: set its pdEndpoints and keyPrefix"
+                  message: "order.type or store.type is TiKV, but tikv is missing: set its pdEndpoints and keyPrefix, or tikv: {managed: {}}"
                   rule: has(self.tikv) || (self.order.type != 'TiKV' && self.store.type != 'TiKV')
                 - fieldPath: .tikv
                   message: "tikv is used by nothing: set order.type or store.type to TiKV, or remove tikv"
                   rule: "!has(self.tikv) || self.order.type == 'TiKV' || self.store.type == 'TiKV'"
+                - fieldPath: .tikv
+                  message: >-
+                    the name of a validator must not begin with tikv-, because TiKV's objects have
+                    that name
+                  rule: "!has(self.tikv) || !has(self.tikv.managed) || !self.validators.exists(v, v.name.startsWith('tikv-'))"
                 - fieldPath: .federation.members
                   message: "duplicate name: spec.federation.members must not contain validators of spec.validators"
                   rule: "!has(self.federation) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"

@@ -359,6 +359,10 @@ pub(crate) async fn write_status(
     status: &BlockchainClusterStatus,
 ) -> Result<WrittenObject, kube::Error> {
     let KindNames { api_version, kind, .. } = WatchedKind::Cluster.names();
+    let mut status = json!(status);
+    if let Some(fields) = status.as_object_mut() {
+        fields.retain(|field, _| !crate::crd::COMPONENT_FIELDS.contains(&field.as_str()));
+    }
     let patch = json!({
         "apiVersion": api_version,
         "kind": kind,

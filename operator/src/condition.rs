@@ -53,6 +53,8 @@ pub enum ConditionType {
     ObserversReady,
     /// Every sink is current.
     SinksHealthy,
+    /// The Secrets, the TiKV and the gateway that the spec asks for are ready.
+    ComponentsReady,
     /// The resource is not ready, and waiting may make it ready. GitOps tools read it.
     Reconciling,
     /// The resource is not ready, and only a person can make it ready. GitOps tools read it.
@@ -83,6 +85,7 @@ impl ConditionType {
         Self::LinksOpen,
         Self::ObserversReady,
         Self::SinksHealthy,
+        Self::ComponentsReady,
         Self::Reconciling,
         Self::Stalled,
         Self::Complete,
@@ -118,6 +121,7 @@ impl ConditionType {
             Self::LinksOpen => "LinksOpen",
             Self::ObserversReady => "ObserversReady",
             Self::SinksHealthy => "SinksHealthy",
+            Self::ComponentsReady => "ComponentsReady",
             Self::Reconciling => "Reconciling",
             Self::Stalled => "Stalled",
             Self::Complete => "Complete",

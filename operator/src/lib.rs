@@ -10,8 +10,8 @@
 //!
 //! `check`, `plan` and `report` are pure; only `observe` and `apply` use a Kubernetes client.
 //!
-//! Two more pure modules plan the writes for the other resources of [`crd`]: [`backup`] for backups,
-//! schedules and restore rehearsals, and [`shards`] for sharded ledgers. All resources report their state
+//! Three more pure modules plan the other writes: [`components`] for a ledger's Secrets, TiKV and gateway,
+//! [`backup`] for backups, schedules and restore rehearsals, and [`shards`] for sharded ledgers. All resources report their state
 //! with the types of [`condition`]. [`run`] has the loops of all controllers, and [`plugin`] is the
 //! command `kubectl cairn`.
 
@@ -27,6 +27,7 @@ pub mod quantity;
 pub mod apply;
 pub mod backup;
 pub mod check;
+pub mod components;
 pub mod health;
 pub mod objects;
 pub mod observe;
@@ -38,6 +39,7 @@ pub mod votes;
 
 pub mod render;
 pub mod run;
+pub mod task;
 
 pub mod api_client;
 mod clock;

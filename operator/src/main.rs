@@ -20,6 +20,8 @@ enum Command {
     Crds,
     /// Print every object that would be written for a cluster
     Render(cairn_operator::render::Arguments),
+    #[command(hide = true)]
+    Task(cairn_operator::task::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -35,6 +37,7 @@ fn main() -> ExitCode {
                 ExitCode::FAILURE
             }
         },
+        Command::Task(arguments) => arguments.run(),
         Command::Crds => {
             print!("{}", crds().map(|crd| definition::yaml(&crd)).join("---\n"));
             ExitCode::SUCCESS

@@ -29,6 +29,8 @@ pub const LABEL_REHEARSAL: &str = "cairndb.io/rehearsal-uid";
 pub const LABEL_SCHEDULE: &str = "cairndb.io/schedule";
 /// Label of the objects of a ShardedLedger: its name.
 pub const LABEL_SHARDED_LEDGER: &str = "cairndb.io/sharded-ledger";
+/// Label of the objects and pods of a ledger's components: its name.
+pub const LABEL_COMPONENT_OF: &str = "cairndb.io/component-of";
 /// Annotation: the hash of the manifest that was applied last.
 pub const ANNOTATION_APPLIED: &str = "cairndb.io/applied";
 /// Annotation of pod templates: a hash of the configuration, so that a changed one replaces the
@@ -75,6 +77,13 @@ pub const PORT_EVENTS: u16 = 9985;
 pub const PORT_ADMIN: u16 = 9986;
 /// Port for the other validators.
 pub const PORT_MESH: u16 = 9987;
+
+/// Port of PD's clients.
+pub const PORT_PD: u16 = 2379;
+/// Port at which the sidecar of a PD or a store serves what PD knows, and metrics.
+pub const PORT_TIKV_ADMIN: u16 = 9988;
+/// The number of PDs in a TiKV that the operator runs.
+pub const PD_REPLICAS: u32 = 3;
 
 /// Key of the genesis document in its ConfigMap.
 pub const GENESIS_KEY: &str = "genesis.json";
@@ -194,6 +203,43 @@ impl ClusterName {
     #[must_use]
     pub fn mesh(&self, validator: &str) -> String {
         format!("{}.{}.svc:{PORT_MESH}", self.validator(validator), self.namespace)
+    }
+
+    /// The StatefulSet and the headless Service of the PDs of `spec.tikv.managed`.
+    #[must_use]
+    pub fn tikv_pd(&self) -> String {
+        format!("{}-tikv-pd", self.name)
+    }
+
+    /// The StatefulSet and the headless Service of the stores of `spec.tikv.managed`.
+    #[must_use]
+    pub fn tikv_stores(&self) -> String {
+        format!("{}-tikv-store", self.name)
+    }
+
+    /// The Secret with the certificate of PDs and stores.
+    #[must_use]
+    pub fn tikv_server_secret(&self) -> String {
+        format!("{}-tikv-server", self.name)
+    }
+
+    /// The Secret with the certificate with which validators connect to their TiKV.
+    #[must_use]
+    pub fn tikv_client_secret(&self) -> String {
+        format!("{}-tikv-client", self.name)
+    }
+
+    /// The host of a pod of [`Self::tikv_pd`] or [`Self::tikv_stores`].
+    #[must_use]
+    pub fn tikv_host(&self, stateful_set: &str, ordinal: u32) -> String {
+        format!("{stateful_set}-{ordinal}.{stateful_set}.{}.svc", self.namespace)
+    }
+
+    /// The address of each PD of `spec.tikv.managed` for its clients.
+    #[must_use]
+    pub fn pd_endpoints(&self) -> Vec<String> {
+        let endpoint = |ordinal| format!("{}:{PORT_PD}", self.tikv_host(&self.tikv_pd(), ordinal));
+        (0..PD_REPLICAS).map(endpoint).collect()
     }
 
     /// The StatefulSet of the observers, their other objects, and their name on the ledger.

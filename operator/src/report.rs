@@ -23,6 +23,7 @@ use crate::{
 mod attention;
 mod availability;
 mod certificates;
+mod components;
 mod conditions;
 mod degraded;
 mod elections;
@@ -109,6 +110,10 @@ pub fn report(
         image: before.image,
         default_image: before.default_image,
         operation: before.operation,
+        // The controller of components writes these.
+        secrets: before.secrets,
+        tikv: before.tikv,
+        gateway: before.gateway,
     };
     if let Outcome::Planned { checked, plan, .. } = outcome {
         status.updated_validators = saturating_u32(plan.updated);

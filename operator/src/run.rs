@@ -3,6 +3,7 @@
 
 mod backups;
 pub mod command;
+mod components;
 mod context;
 mod namespaces;
 mod polling;
@@ -51,6 +52,8 @@ pub struct Settings {
     pub namespaces: Vec<String>,
     /// The image of validators if neither they nor their cluster set one.
     pub default_image: String,
+    /// The operator's own image, for pods that run `cairn-operator task`.
+    pub own_image: String,
     /// What else all pods get.
     pub pod_defaults: PodDefaults,
     /// The number of clusters that are reconciled at the same time.
@@ -206,12 +209,19 @@ impl Operator {
         let backups =
             BackupController::new(client, cache, self.metrics.clone(), self.settings.clone());
         let shards = shards::run(self.client.clone(), self.metrics.clone(), self.settings.clone());
+        let components = components::ComponentController {
+            client: self.client.clone(),
+            cache: self.watches.cache.clone(),
+            metrics: self.metrics.clone(),
+            settings: self.settings.clone(),
+        };
         let mut stopped = stopped;
         workers.spawn(async move {
             tokio::select! {
                 _ = stopped.wait_for(|stopped| *stopped) => {}
                 () = backups.run() => {}
                 () = shards => {}
+                () = components.run() => {}
             }
         });
         Workers { tasks: workers, stop }

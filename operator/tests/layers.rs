@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 const PURE: &[(&str, &[&str])] = &[
     ("check",     &["condition", "crd", "manifest", "names", "observe", "power", "quantity"]),
     ("plan",      &["check", "condition", "crd", "health", "manifest", "names", "objects", "observe", "power", "votes"]),
-    ("report",    &["apply", "check", "condition", "crd", "health", "manifest", "names", "observe", "plan", "power", "votes"]),
+    ("report",    &["apply", "check", "components", "condition", "crd", "health", "manifest", "names", "observe", "plan", "power", "votes"]),
     ("objects",   &["check", "crd", "manifest", "names", "power"]),
     ("manifest",  &["names", "quantity"]),
     ("health",    &["condition", "names", "observe"]),
@@ -18,6 +18,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("names",     &[]),
     ("crd",       &["names"]),
     ("backup",    &["condition", "crd", "health", "manifest", "names", "objects", "observe"]),
+    ("components", &["check", "condition", "crd", "health", "manifest", "names", "objects", "observe", "quantity"]),
     ("shards",    &["condition", "crd", "manifest", "names", "objects"]),
 ];
 

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 40b2e0080e7204cc408d9918b6a58a65
+    cairndb.io/schema-hash: 4c1f05e1ef49d6ac3a76821ed3bdf0e9
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -3061,10 +3061,10 @@ spec:
                   runs on. paused takes precedence. False by default.
                 type: boolean
               tikv:
-                description: The TiKV cluster, if `order` or `store` uses one. The operator does not run it.
+                description: The TiKV cluster, if `order` or `store` uses one.
                 properties:
                   keyPrefix:
-                    description: "Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed."
+                    description: "Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed. With managed, the name of this object by default."
                     maxLength: 63
                     type: string
                     x-kubernetes-validations:
@@ -3081,8 +3081,189 @@ spec:
                     x-kubernetes-validations:
                     - message: a keyspace must be 1 to 64 letters, digits, - and _, for example "ledgers"
                       rule: self.matches('^[-A-Za-z0-9_]+$')
+                  managed:
+                    description: >-
+                      The operator runs a TiKV for this ledger; {} has the defaults. See
+                      docs/guides/tikv.md. None by default.
+                    properties:
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 63
+                          type: string
+                        description: Labels that a server's node must have. spec.nodeSelector by default.
+                        maxProperties: 32
+                        type: object
+                      pd:
+                        description: >-
+                          The three PDs, which know where the data is. By default each has 2Gi, and
+                          requests 100m and 256Mi.
+                        properties:
+                          image:
+                            description: >-
+                              The image, with its tag. By default the one that the servers run, and PingCAP's
+                              v8.5.7 for new ones.
+                            maxLength: 455
+                            minLength: 1
+                            type: string
+                          resources:
+                            description: CPU and memory of each server. They replace the default as a whole.
+                            properties:
+                              limits:
+                                additionalProperties:
+                                  pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                  x-kubernetes-int-or-string: true
+                                description: The most that the container may use, by resource. None by default.
+                                maxProperties: 16
+                                type: object
+                              requests:
+                                additionalProperties:
+                                  pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                  x-kubernetes-int-or-string: true
+                                description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                                maxProperties: 16
+                                type: object
+                            type: object
+                          storage:
+                            description: The volume of each server.
+                            properties:
+                              size:
+                                description: Its least size, such as 100Gi. A volume grows, and never shrinks.
+                                maxLength: 24
+                                type: string
+                                x-kubernetes-validations:
+                                - message: >-
+                                    a size must be more than 0, with a suffix such as Ki, Mi, Gi or Ti, for example
+                                    "20Gi"
+                                  rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                              storageClassName:
+                                description: StorageClass of new volumes. That of spec.storage.data by default.
+                                maxLength: 253
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a class is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - size
+                            type: object
+                        type: object
+                      restartedAt:
+                        description: >-
+                          Any text, such as the time. A change restarts the servers, one at a time. None
+                          by default.
+                        maxLength: 64
+                        type: string
+                      stores:
+                        description: >-
+                          The stores, three of which have each key. By default each has 20Gi, requests
+                          250m and 1Gi, and may use 2Gi.
+                        properties:
+                          config:
+                            description: >-
+                              Text in TOML that is merged over the operator's tikv.toml, except for security.
+                              None by default.
+                            maxLength: 16384
+                            type: string
+                          image:
+                            description: >-
+                              The image, with its tag. By default the one that the servers run, and PingCAP's
+                              v8.5.7 for new ones.
+                            maxLength: 455
+                            minLength: 1
+                            type: string
+                          replicas:
+                            description: "Their least number: 3 to 64. A store that has a volume is never removed. 3 by default."
+                            maximum: 64
+                            minimum: 3
+                            type: integer
+                          resources:
+                            description: CPU and memory of each server. They replace the default as a whole.
+                            properties:
+                              limits:
+                                additionalProperties:
+                                  pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                  x-kubernetes-int-or-string: true
+                                description: The most that the container may use, by resource. None by default.
+                                maxProperties: 16
+                                type: object
+                              requests:
+                                additionalProperties:
+                                  pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                                  x-kubernetes-int-or-string: true
+                                description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                                maxProperties: 16
+                                type: object
+                            type: object
+                          storage:
+                            description: The volume of each server.
+                            properties:
+                              size:
+                                description: Its least size, such as 100Gi. A volume grows, and never shrinks.
+                                maxLength: 24
+                                type: string
+                                x-kubernetes-validations:
+                                - message: >-
+                                    a size must be more than 0, with a suffix such as Ki, Mi, Gi or Ti, for example
+                                    "20Gi"
+                                  rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
+                              storageClassName:
+                                description: StorageClass of new volumes. That of spec.storage.data by default.
+                                maxLength: 253
+                                type: string
+                                x-kubernetes-validations:
+                                - message: a class is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                                  rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                            required:
+                            - size
+                            type: object
+                        type: object
+                      tolerations:
+                        description: Taints that the servers tolerate. spec.tolerations by default.
+                        items:
+                          description: >-
+                            The pod this Toleration is attached to tolerates any taint that matches the
+                            triple <key,value,effect> using the matching operator <operator>.
+                          properties:
+                            effect:
+                              description: >-
+                                Effect indicates the taint effect to match. Empty means match all taint
+                                effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                              maxLength: 1024
+                              type: string
+                            key:
+                              description: >-
+                                Key is the taint key that the toleration applies to. Empty means match all
+                                taint keys. If the key is empty, operator must be Exists; this combination means to
+                                match all values and all keys.
+                              maxLength: 1024
+                              type: string
+                            operator:
+                              description: >-
+                                Operator represents a key's relationship to the value. Valid operators are
+                                Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so
+                                that a pod can tolerate all taints of a particular category.
+                              maxLength: 1024
+                              type: string
+                            tolerationSeconds:
+                              description: >-
+                                TolerationSeconds represents the period of time the toleration (which must be
+                                of effect NoExecute, otherwise this field is ignored) tolerates the taint. By
+                                default, it is not set, which means tolerate the taint forever (do not evict). Zero
+                                and negative values will be treated as 0 (evict immediately) by the system.
+                              format: int64
+                              type: integer
+                            value:
+                              description: >-
+                                Value is the taint value the toleration matches to. If the operator is Exists,
+                                the value should be empty, otherwise just a regular string.
+                              maxLength: 1024
+                              type: string
+                          type: object
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    type: object
                   pdEndpoints:
-                    description: "Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the others."
+                    description: "Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the others. None by default."
                     items:
                       maxLength: 261
                       type: string
@@ -3113,17 +3294,22 @@ spec:
                     required:
                     - secretName
                     type: object
-                required:
-                - keyPrefix
-                - pdEndpoints
                 type: object
                 x-kubernetes-validations:
                 - message: "set exactly one of tls and plaintext: true; plaintext is for networks that you trust"
-                  rule: has(self.tls) != self.plaintext
+                  rule: has(self.managed) || has(self.tls) != self.plaintext
                 - message: "keyspace is immutable, because it says where the ledger's data is: restore a backup into another object instead"
                   rule: >-
                     has(self.keyspace) == has(oldSelf.keyspace) && (!has(self.keyspace) ||
                     self.keyspace == oldSelf.keyspace)
+                - message: >-
+                    set either managed, without pdEndpoints, keyspace, tls and plaintext, or the
+                    pdEndpoints and keyPrefix of an existing TiKV
+                  rule: "has(self.managed) ? !has(self.pdEndpoints) && !has(self.tls) && !has(self.keyspace) && !self.plaintext : has(self.pdEndpoints) && has(self.keyPrefix)"
+                - message: "managed and keyPrefix cannot be added or removed, because they say where the ledger's data is: remove tikv first, and wait until status.store is Embedded"
+                  rule: >-
+                    has(self.managed) == has(oldSelf.managed) && has(self.keyPrefix) ==
+                    has(oldSelf.keyPrefix)
               tolerations:
                 description: Taints that the validators tolerate. None by default.
                 items:
@@ -3573,11 +3759,16 @@ spec:
             type: object
             x-kubernetes-validations:
             - fieldPath: .tikv
-              message: "order.type or store.type is TiKV, but tikv is missing: set its pdEndpoints and keyPrefix"
+              message: "order.type or store.type is TiKV, but tikv is missing: set its pdEndpoints and keyPrefix, or tikv: {managed: {}}"
               rule: has(self.tikv) || (self.order.type != 'TiKV' && self.store.type != 'TiKV')
             - fieldPath: .tikv
               message: "tikv is used by nothing: set order.type or store.type to TiKV, or remove tikv"
               rule: "!has(self.tikv) || self.order.type == 'TiKV' || self.store.type == 'TiKV'"
+            - fieldPath: .tikv
+              message: >-
+                the name of a validator must not begin with tikv-, because TiKV's objects have
+                that name
+              rule: "!has(self.tikv) || !has(self.tikv.managed) || !self.validators.exists(v, v.name.startsWith('tikv-'))"
             - fieldPath: .federation.members
               message: "duplicate name: spec.federation.members must not contain validators of spec.validators"
               rule: "!has(self.federation) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"
@@ -3702,6 +3893,36 @@ spec:
                   the fields that spec.image lacks. It never changes, so that an upgrade of the
                   operator restarts no validator.
                 type: string
+              gateway:
+                description: The gateway of spec.gateway.
+                properties:
+                  state:
+                    default:
+                      message: ""
+                      observedGeneration: 0
+                      ready: false
+                      reason: ""
+                    description: Whether it works as the spec describes.
+                    properties:
+                      message:
+                        default: ""
+                        description: The cause in one sentence.
+                        type: string
+                      observedGeneration:
+                        default: 0
+                        description: The generation of the spec that this describes.
+                        format: int64
+                        type: integer
+                      ready:
+                        default: false
+                        description: Whether it works, and nothing is left to change.
+                        type: boolean
+                      reason:
+                        default: ""
+                        description: The cause, as the reason of a condition.
+                        type: string
+                    type: object
+                type: object
               image:
                 description: The image of validators that have none of their own.
                 type: string
@@ -3876,9 +4097,80 @@ spec:
                   Whether the chain of spec.bootstrap.restore has had a quorum again. From then
                   on the backup is not read.
                 type: boolean
+              secrets:
+                description: The Secrets that a Job makes for this ledger.
+                properties:
+                  state:
+                    default:
+                      message: ""
+                      observedGeneration: 0
+                      ready: false
+                      reason: ""
+                    description: Whether it works as the spec describes.
+                    properties:
+                      message:
+                        default: ""
+                        description: The cause in one sentence.
+                        type: string
+                      observedGeneration:
+                        default: 0
+                        description: The generation of the spec that this describes.
+                        format: int64
+                        type: integer
+                      ready:
+                        default: false
+                        description: Whether it works, and nothing is left to change.
+                        type: boolean
+                      reason:
+                        default: ""
+                        description: The cause, as the reason of a condition.
+                        type: string
+                    type: object
+                type: object
               store:
                 description: "Where the validators have their blocks: Embedded, TiKV, or Mixed during a change. Absent if their image cannot change its store."
                 type: string
+              tikv:
+                description: The TiKV of spec.tikv.managed.
+                properties:
+                  clusterId:
+                    description: PD's id of the cluster, once it has stores.
+                    type: string
+                  pd:
+                    default: ""
+                    description: PDs that are healthy, and after a slash all.
+                    type: string
+                  state:
+                    default:
+                      message: ""
+                      observedGeneration: 0
+                      ready: false
+                      reason: ""
+                    description: Whether it works as the spec describes.
+                    properties:
+                      message:
+                        default: ""
+                        description: The cause in one sentence.
+                        type: string
+                      observedGeneration:
+                        default: 0
+                        description: The generation of the spec that this describes.
+                        format: int64
+                        type: integer
+                      ready:
+                        default: false
+                        description: Whether it works, and nothing is left to change.
+                        type: boolean
+                      reason:
+                        default: ""
+                        description: The cause, as the reason of a condition.
+                        type: string
+                    type: object
+                  stores:
+                    default: ""
+                    description: Stores that are up, and after a slash all.
+                    type: string
+                type: object
               trust:
                 description: How the voting power is distributed over organisations.
                 properties:

@@ -40,6 +40,13 @@ Creating an object by server-side apply needs `create` and `patch`.
 - apiGroups: [batch]
   resources: [cronjobs]
   verbs: [list, create, patch]
+# The gateway, and the account of the Job that makes a ledger's Secrets.
+- apiGroups: [apps]
+  resources: [deployments]
+  verbs: [list]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [rolebindings]
+  verbs: [list]
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]

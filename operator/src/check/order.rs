@@ -296,6 +296,7 @@ fn tikv_in(config: &Value, template: &Value) -> Option<TikvSpec> {
     let secret = find_named(&template["spec"]["volumes"], VOLUME_TIKV_TLS)
         .and_then(|volume| volume["secret"]["secretName"].as_str());
     Some(TikvSpec {
+        managed: None,
         pd_endpoints: serde_json::from_value(tikv["pd"].clone()).ok()?,
         key_prefix: tikv["prefix"].as_str()?.to_owned(),
         keyspace: tikv["keyspace"].as_str().map(str::to_owned),

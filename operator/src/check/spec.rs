@@ -79,6 +79,7 @@ pub(super) fn check_fields(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
         refuse("spec.tikv", rule.into());
     }
     if let Some(tikv) = &spec.tikv
+        && tikv.managed.is_none()
         && tikv.tls.is_some() == tikv.plaintext
     {
         let rule = "exactly one of tls and plaintext: true must be set";

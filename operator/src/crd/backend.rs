@@ -6,7 +6,8 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::rules;
+use super::{ManagedTikvSpec, rules};
+use crate::names::ClusterName;
 
 /// What orders the transactions.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -93,17 +94,24 @@ impl From<StoreKind> for StoreState {
     }
 }
 
-/// An existing TiKV cluster. Exactly one of tls and plaintext must be set.
+/// A TiKV cluster: either managed, or an existing one with pdEndpoints, keyPrefix, and one of tls and plaintext.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rules::tls_or_plaintext(), validation = rules::keyspace_stays())]
+#[x_kube(validation = rules::managed_or_existing(), validation = rules::managed_stays())]
 pub struct TikvSpec {
+    /// The operator runs a TiKV for this ledger; {} has the defaults. See docs/guides/tikv.md. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub managed: Option<ManagedTikvSpec>,
     /// Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the
-    /// others.
+    /// others. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 16), inner(length(max = 261)))]
     #[x_kube(merge_strategy = ListMerge::Set, validation = rules::hosts_and_ports())]
     pub pd_endpoints: Vec<String>,
     /// Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed.
+    /// With managed, the name of this object by default.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::key_prefix())]
     #[x_kube(validation = rules::immutable("keyPrefix", "the ledger's data has this prefix"))]
@@ -124,6 +132,21 @@ pub struct TikvSpec {
 }
 
 impl TikvSpec {
+    /// How the validators of a ledger connect: a managed TiKV is described like an existing one.
+    #[must_use]
+    pub fn connection(&self, ledger: &ClusterName) -> Self {
+        if self.managed.is_none() {
+            return self.clone();
+        }
+        let key_prefix = if self.key_prefix.is_empty() { &ledger.name } else { &self.key_prefix };
+        Self {
+            pd_endpoints: ledger.pd_endpoints(),
+            key_prefix: key_prefix.clone(),
+            tls: Some(TikvTlsSpec { secret_name: ledger.tikv_client_secret() }),
+            ..Self::default()
+        }
+    }
+
     /// Where the ledger's keys are in this TiKV cluster.
     #[must_use]
     pub fn key_range(&self) -> KeyRange<'_> {

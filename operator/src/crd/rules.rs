@@ -2,9 +2,11 @@
 //! hold. The messages describe valid values.
 
 mod observers;
+mod tikv;
 
 use kube::core::Rule;
 pub(super) use observers::*;
+pub(super) use tikv::*;
 
 fn rule(rule: &str, message: &str) -> Rule {
     Rule::new(rule).message(message)
@@ -173,7 +175,7 @@ pub(super) fn hosts_and_ports() -> Rule {
 pub(super) fn tikv_is_there() -> Rule {
     rule(
         "has(self.tikv) || (self.order.type != 'TiKV' && self.store.type != 'TiKV')",
-        "order.type or store.type is TiKV, but tikv is missing: set its pdEndpoints and keyPrefix",
+        "order.type or store.type is TiKV, but tikv is missing: set its pdEndpoints and keyPrefix, or tikv: {managed: {}}",
     )
     .field_path(".tikv")
 }
@@ -190,7 +192,7 @@ pub(super) fn tikv_is_used() -> Rule {
 /// Plain text must be requested explicitly.
 pub(super) fn tls_or_plaintext() -> Rule {
     rule(
-        "has(self.tls) != self.plaintext",
+        "has(self.managed) || has(self.tls) != self.plaintext",
         "set exactly one of tls and plaintext: true; plaintext is for networks that you trust",
     )
 }

@@ -49,6 +49,7 @@ use super::{
     validation = rules::chain_id_stays()
 )]
 #[x_kube(validation = rules::tikv_is_there(), validation = rules::tikv_is_used())]
+#[x_kube(validation = rules::names_of_tikv_are_free())]
 #[x_kube(validation = rules::members_are_not_validators(), validation = rules::federation_size())]
 #[x_kube(validation = rules::fenced_exist(), validation = rules::volumes_only_grow())]
 #[x_kube(validation = rules::restore_has_member_keys())]
@@ -119,7 +120,7 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub store: StoreSpec,
 
-    /// The TiKV cluster, if `order` or `store` uses one. The operator does not run it.
+    /// The TiKV cluster, if `order` or `store` uses one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tikv: Option<TikvSpec>,
 

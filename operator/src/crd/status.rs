@@ -9,7 +9,10 @@ use kube::{KubeSchema, ResourceExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{BlockchainCluster, ObserversStatus, OrderKind, StoreState, schemas};
+use super::{
+    BlockchainCluster, GatewayStatus, ObserversStatus, OrderKind, SecretsStatus, StoreState,
+    TikvStatus, schemas,
+};
 use crate::names::ClusterName;
 
 /// The state of the cluster, as the operator observed it.
@@ -82,6 +85,15 @@ pub struct BlockchainClusterStatus {
     /// The observers that this object runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observers: Option<ObserversStatus>,
+    /// The Secrets that a Job makes for this ledger.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secrets: Option<SecretsStatus>,
+    /// The TiKV of spec.tikv.managed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tikv: Option<TikvStatus>,
+    /// The gateway of spec.gateway.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<GatewayStatus>,
     /// How the voting power is distributed over organisations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trust: Option<TrustStatus>,

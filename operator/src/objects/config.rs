@@ -130,7 +130,7 @@ fn peers(checked: &Checked, validator: &ValidatorSpec) -> Value {
 }
 
 fn tikv(tikv: &TikvSpec) -> Value {
-    let TikvSpec { pd_endpoints, key_prefix, keyspace, tls, plaintext: _ } = tikv;
+    let TikvSpec { pd_endpoints, key_prefix, keyspace, tls, plaintext: _, managed: _ } = tikv;
     let file = |name: &str| format!("{}/{name}", mounts::TIKV_TLS);
     json!({
         "pd": pd_endpoints,

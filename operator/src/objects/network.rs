@@ -17,7 +17,8 @@ use super::{
     parts::{StringMap, default, selector, string_map, strings, unless_empty},
 };
 use crate::{
-    check::Checked,
+    check::{Checked, PodDefaults},
+    crd::BlockchainClusterSpec,
     manifest::{Kind, Manifest},
     names::{ClusterName, FIELD_MANAGER, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
 };
@@ -111,29 +112,43 @@ fn api(checked: &Checked) -> IngressRule {
     IngressRule { from, ports: Some(tcp([PORT_API, PORT_EVENTS])) }
 }
 
-/// Opens the admin port to the operator, the Jobs of backups, and the sources in `metricsFrom`. With a
-/// PodMonitor and no such sources, also to a Prometheus in one of the usual namespaces.
+/// Opens the admin port to the operator, the Jobs of backups, and those who scrape it.
 fn admin(checked: &Checked) -> IngressRule {
-    let application = |name, namespaces| NetworkPolicyPeer {
+    let mut from = vec![operator(&checked.pod_defaults), pods(checked.name.backup_selector())];
+    from.extend(scrapers(&checked.spec, &checked.name.namespace));
+    from_peers(from, PORT_ADMIN)
+}
+
+/// The operator's pods. Any pod can have their label, so this also names the operator's namespace.
+pub(crate) fn operator(defaults: &PodDefaults) -> NetworkPolicyPeer {
+    let own = defaults.operator_namespace.as_deref().map(namespace).unwrap_or_default();
+    application(FIELD_MANAGER, own)
+}
+
+/// The sources in `metricsFrom`. With a PodMonitor and no such sources, a Prometheus in one of the usual namespaces.
+pub(crate) fn scrapers(
+    spec: &BlockchainClusterSpec,
+    own_namespace: &str,
+) -> Vec<NetworkPolicyPeer> {
+    let sources = &spec.network_policy.metrics_from;
+    if !sources.is_empty() || !spec.monitoring.pod_monitor {
+        return sources.clone();
+    }
+    let names = MONITORING_NAMESPACES.into_iter().chain([own_namespace]);
+    let usual = LabelSelectorRequirement {
+        key: LABEL_NAMESPACE.into(),
+        operator: "In".into(),
+        values: Some(names.map(str::to_owned).collect()),
+    };
+    let usual = LabelSelector { match_expressions: Some(vec![usual]), ..default() };
+    vec![application("prometheus", usual)]
+}
+
+fn application(name: &str, namespaces: LabelSelector) -> NetworkPolicyPeer {
+    NetworkPolicyPeer {
         namespace_selector: Some(namespaces),
         ..pods(string_map([(LABEL_NAME, name)]))
-    };
-    // Any pod can have the operator's label, so the rule also names the operator's namespace.
-    let own = checked.pod_defaults.operator_namespace.as_deref().map(namespace).unwrap_or_default();
-    let mut from = vec![application(FIELD_MANAGER, own), pods(checked.name.backup_selector())];
-    let sources = &checked.spec.network_policy.metrics_from;
-    from.extend_from_slice(sources);
-    if sources.is_empty() && checked.spec.monitoring.pod_monitor {
-        let names = MONITORING_NAMESPACES.into_iter().chain([&*checked.name.namespace]);
-        let usual = LabelSelectorRequirement {
-            key: LABEL_NAMESPACE.into(),
-            operator: "In".into(),
-            values: Some(names.map(str::to_owned).collect()),
-        };
-        let usual = LabelSelector { match_expressions: Some(vec![usual]), ..default() };
-        from.push(application("prometheus", usual));
     }
-    from_peers(from, PORT_ADMIN)
 }
 
 /// During a restore from a claim, the validators copy the blocks from the validator that mounts the claim.
@@ -238,7 +253,7 @@ pub(crate) fn policy(
     NetworkPolicy { spec: Some(spec), ..default() }
 }
 
-fn from_peers(peers: Vec<NetworkPolicyPeer>, port: u16) -> IngressRule {
+pub(crate) fn from_peers(peers: Vec<NetworkPolicyPeer>, port: u16) -> IngressRule {
     IngressRule { from: Some(peers), ports: Some(tcp([port])) }
 }
 
@@ -268,18 +283,18 @@ pub(crate) fn tcp_port(port: u16) -> NetworkPolicyPort {
 }
 
 /// Each port once, in ascending order.
-fn tcp(ports: impl IntoIterator<Item = u16>) -> Vec<NetworkPolicyPort> {
+pub(crate) fn tcp(ports: impl IntoIterator<Item = u16>) -> Vec<NetworkPolicyPort> {
     let ports: std::collections::BTreeSet<u16> = ports.into_iter().collect();
     ports.into_iter().map(tcp_port).collect()
 }
 
 /// The port of `host:port`.
-pub(super) fn port_of(endpoint: &str) -> Option<u16> {
+pub(crate) fn port_of(endpoint: &str) -> Option<u16> {
     endpoint.rsplit_once(':')?.1.parse().ok()
 }
 
 /// The port of a URL, or the default one of its scheme.
-pub(super) fn port_of_url(url: &str) -> Option<u16> {
+pub(crate) fn port_of_url(url: &str) -> Option<u16> {
     let (scheme, rest) = url.split_once("://")?;
     let authority = rest.split(['/', '?', '#']).next()?;
     let usual = if scheme == "http" { 80 } else { 443 };

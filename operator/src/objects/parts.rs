@@ -20,7 +20,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 /// Read permission for owner and group, none for others.
-pub(super) const SECRET_MODE: i32 = 0o440;
+pub(crate) const SECRET_MODE: i32 = 0o440;
 
 /// Labels, annotations, or the data of a ConfigMap.
 pub(crate) type StringMap = BTreeMap<String, String>;
@@ -49,7 +49,7 @@ pub(crate) fn variant_name(variant: impl Serialize) -> String {
 }
 
 /// A copy of a list or map, or `None` if it is empty.
-pub(super) fn unless_empty<T: Clone + Default + PartialEq>(items: &T) -> Option<T> {
+pub(crate) fn unless_empty<T: Clone + Default + PartialEq>(items: &T) -> Option<T> {
     (*items != T::default()).then(|| items.clone())
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn push<T>(list: &mut Option<Vec<T>>, item: T) {
     list.get_or_insert_default().push(item);
 }
 
-pub(super) fn strings(items: &[&str]) -> Vec<String> {
+pub(crate) fn strings(items: &[&str]) -> Vec<String> {
     items.iter().map(|item| (*item).to_owned()).collect()
 }
 
@@ -70,11 +70,11 @@ pub(crate) fn with_labels(labels: StringMap) -> ObjectMeta {
     ObjectMeta { labels: Some(labels), ..default() }
 }
 
-pub(super) fn with_annotations(annotations: &StringMap) -> ObjectMeta {
+pub(crate) fn with_annotations(annotations: &StringMap) -> ObjectMeta {
     ObjectMeta { annotations: unless_empty(annotations), ..default() }
 }
 
-pub(super) fn selector(labels: StringMap) -> LabelSelector {
+pub(crate) fn selector(labels: StringMap) -> LabelSelector {
     LabelSelector { match_labels: Some(labels), ..default() }
 }
 
@@ -92,7 +92,7 @@ pub(crate) fn variable(name: &str, value: &str) -> EnvVar {
     EnvVar { name: name.into(), value: Some(value.into()), ..default() }
 }
 
-pub(super) fn variables_from_secret(name: &str) -> Vec<EnvFromSource> {
+pub(crate) fn variables_from_secret(name: &str) -> Vec<EnvFromSource> {
     let secret = SecretEnvSource { name: name.into(), ..default() };
     vec![EnvFromSource { secret_ref: Some(secret), ..default() }]
 }
@@ -111,7 +111,7 @@ pub(crate) fn empty_volume(name: &str, size_limit: Option<&str>) -> Volume {
     Volume { name: name.into(), empty_dir: Some(source), ..default() }
 }
 
-pub(super) fn claim_volume(name: &str, claim: &str) -> Volume {
+pub(crate) fn claim_volume(name: &str, claim: &str) -> Volume {
     let source = PersistentVolumeClaimVolumeSource { claim_name: claim.into(), ..default() };
     Volume { name: name.into(), persistent_volume_claim: Some(source), ..default() }
 }
@@ -123,7 +123,7 @@ pub(crate) fn config_map_volume(name: &str, map: &str, items: Option<Vec<KeyToPa
 }
 
 /// The volume has only these `items` of the Secret, or else all of its keys.
-pub(super) fn secret_volume(name: &str, secret: &str, items: Option<Vec<KeyToPath>>) -> Volume {
+pub(crate) fn secret_volume(name: &str, secret: &str, items: Option<Vec<KeyToPath>>) -> Volume {
     let secret_name = Some(secret.into());
     let default_mode = Some(SECRET_MODE);
     let source = SecretVolumeSource { secret_name, default_mode, items, ..default() };
@@ -131,12 +131,12 @@ pub(super) fn secret_volume(name: &str, secret: &str, items: Option<Vec<KeyToPat
 }
 
 /// The `items` of a volume that has one key, as the file `path`.
-pub(super) fn only_key(key: &str, path: &str) -> Option<Vec<KeyToPath>> {
+pub(crate) fn only_key(key: &str, path: &str) -> Option<Vec<KeyToPath>> {
     Some(vec![KeyToPath { key: key.into(), path: path.into(), ..default() }])
 }
 
 /// Lets a pod start although the volume's ConfigMap or Secret is missing.
-pub(super) fn optional(mut volume: Volume) -> Volume {
+pub(crate) fn optional(mut volume: Volume) -> Volume {
     volume.config_map.iter_mut().for_each(|source| source.optional = Some(true));
     volume.secret.iter_mut().for_each(|source| source.optional = Some(true));
     volume

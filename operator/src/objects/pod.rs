@@ -181,7 +181,7 @@ pub(crate) fn pod_security(defaults: &PodDefaults) -> PodSecurityContext {
 }
 
 /// A container without privileges. If it fails, the pod's status has the end of its log, which states why.
-pub(super) fn restricted_container(name: &str, mounts: Vec<VolumeMount>) -> Container {
+pub(crate) fn restricted_container(name: &str, mounts: Vec<VolumeMount>) -> Container {
     Container {
         name: name.into(),
         volume_mounts: (!mounts.is_empty()).then_some(mounts),

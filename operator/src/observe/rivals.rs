@@ -54,8 +54,8 @@ fn precedence(cluster: &BlockchainCluster) -> Precedence<'_> {
 /// Whether two clusters use the same prefix in the same TiKV cluster. Two specs name the same TiKV cluster if they
 /// share an endpoint of PD.
 fn has_same_keys(cluster: &BlockchainCluster, other: &BlockchainCluster) -> bool {
-    let Some(tikv) = &cluster.spec.tikv else { return false };
-    let Some(other_tikv) = &other.spec.tikv else { return false };
+    let Some(tikv) = connection(cluster) else { return false };
+    let Some(other_tikv) = connection(other) else { return false };
     // A prefix has no slash, and the validators append one. So a prefix that starts with another one is no conflict.
     if tikv.key_range() != other_tikv.key_range() {
         return false;
@@ -64,10 +64,14 @@ fn has_same_keys(cluster: &BlockchainCluster, other: &BlockchainCluster) -> bool
     pd_endpoints(other).iter().any(|endpoint| endpoints.contains(endpoint))
 }
 
+fn connection(cluster: &BlockchainCluster) -> Option<crate::crd::TikvSpec> {
+    Some(cluster.spec.tikv.as_ref()?.connection(&cluster.cluster_name()))
+}
+
 fn pd_endpoints(cluster: &BlockchainCluster) -> Vec<String> {
     let namespace = cluster.metadata.namespace.as_deref().unwrap_or_default();
-    let endpoints = cluster.spec.tikv.iter().flat_map(|tikv| &tikv.pd_endpoints);
-    endpoints.map(|endpoint| normalize(endpoint, namespace)).collect()
+    let endpoints = connection(cluster).into_iter().flat_map(|tikv| tikv.pd_endpoints);
+    endpoints.map(|endpoint| normalize(&endpoint, namespace)).collect()
 }
 
 /// Writes an endpoint in a unique notation: a Service has several names, and shorter ones within its

@@ -3,8 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::{
-    Outcome, ReportInput, attention, availability, certificates, degraded, gitops, keys, links,
-    membership, observers, progressing, quorum, ready, restorable, storage, trust,
+    Outcome, ReportInput, attention, availability, certificates, components, degraded, gitops,
+    keys, links, membership, observers, progressing, quorum, ready, restorable, storage, trust,
 };
 use crate::{
     condition::{
@@ -55,6 +55,7 @@ fn independent_findings(input: &ReportInput<'_>) -> Vec<Finding> {
         has_validators.then(|| membership::finding(input)),
         restorable::finding(input),
         links::finding(input),
+        components::finding(input),
     ];
     findings.into_iter().flatten().chain(observers::findings(input)).collect()
 }

@@ -4,7 +4,7 @@
 use crate::condition::{
     ConditionStatus::{self, False, True, Unknown},
     ConditionType::{
-        self, Available, CertificatesValid, Degraded, Initialized, KeysAvailable,
+        self, Available, CertificatesValid, ComponentsReady, Degraded, Initialized, KeysAvailable,
         MembershipChangePending, ObserversReady, Progressing, Ready, SinksHealthy, SpecValid,
         StorageHealthy, Suspended,
     },
@@ -26,6 +26,7 @@ const REQUIRED: &[(ConditionType, ConditionStatus)] = &[
     (MembershipChangePending, False),
     (ObserversReady, True),
     (SinksHealthy, True),
+    (ComponentsReady, True),
 ];
 
 /// Derives `Ready`. A known problem takes precedence over an unknown status.
@@ -58,7 +59,12 @@ pub(super) fn finding(findings: &[Finding]) -> Finding {
 fn is_graver(other: &Finding, problem: &Finding) -> bool {
     match (problem.type_, &problem.reason) {
         (SpecValid, _) => other.type_ == Available && other.reason == Reason::NoQuorum,
-        (_, Reason::Founding | Reason::Starting) => other.type_ == Degraded && other.status == True,
+        (_, Reason::Founding | Reason::Starting) => {
+            (other.type_ == Degraded && other.status == True)
+                || (other.type_ == ComponentsReady
+                    && other.status == False
+                    && other.reason != Reason::Pending)
+        }
         (_, Reason::NotVoting) => {
             matches!(other.type_, KeysAvailable | StorageHealthy) && other.status == False
         }
@@ -75,7 +81,7 @@ mod tests {
     const HOLDS: &[(ConditionType, ConditionStatus)] = &[
         (SpecValid, True), (Suspended, False), (Initialized, True), (Available, True), (Degraded, False),
         (KeysAvailable, True), (StorageHealthy, True), (CertificatesValid, True), (Progressing, False),
-        (MembershipChangePending, False), (ObserversReady, True), (SinksHealthy, True),
+        (MembershipChangePending, False), (ObserversReady, True), (SinksHealthy, True), (ComponentsReady, True),
     ];
 
     /// Each condition alone, with both wrong values, and the pairs whose order matters.

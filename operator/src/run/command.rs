@@ -34,6 +34,10 @@ pub struct Arguments {
     #[arg(long, env = "CAIRN_DEFAULT_IMAGE", default_value = concat!("cairn:", env!("CARGO_PKG_VERSION")))]
     default_image: String,
 
+    /// Image of this program. The Job that makes a ledger's Secrets and the sidecars of its TiKV run it
+    #[arg(long, env = "CAIRN_OWN_IMAGE", default_value = concat!("cairn-operator:", env!("CARGO_PKG_VERSION")))]
+    own_image: String,
+
     /// Secret to pull images of validators with, if their cluster names none; several with commas or by
     /// repeating the flag
     #[arg(long = "pull-secret", env = "CAIRN_PULL_SECRETS", value_delimiter = ',')]
@@ -148,6 +152,7 @@ impl Arguments {
         Settings {
             namespaces: self.namespaces.into_iter().filter(|name| !name.is_empty()).collect(),
             default_image: self.default_image,
+            own_image: self.own_image,
             pod_defaults: PodDefaults {
                 pull_secrets: self
                     .pull_secrets

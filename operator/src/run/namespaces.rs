@@ -1,4 +1,4 @@
-//! What the controllers of backups and of shards share. Each reconciles one namespace at a time, after a
+//! What the controllers of backups, shards and components share. Each reconciles one namespace at a time, after a
 //! change there and at an interval.
 
 use std::{collections::BTreeSet, time::Duration};
@@ -64,7 +64,7 @@ impl NamespaceChanges {
             match change {
                 Ok(object) => due.extend(object.namespace()),
                 Err(error) => {
-                    warn!(%error, "a watch of backups or shards failed: it is begun again")
+                    warn!(%error, "a watch of backups, shards or components failed: it is begun again")
                 }
             }
             next = self.changes.next().now_or_never().flatten();

@@ -70,7 +70,8 @@ pub(super) fn backup_schedule(ledger: &ShardedLedger, number: u32, cluster: &str
 fn numbered_template(ledger: &ShardedLedger, number: u32) -> BlockchainClusterSpec {
     let mut spec = ledger.spec.template.clone();
     append_number(spec.chain.name.as_mut(), number);
-    append_number(spec.tikv.as_mut().map(|tikv| &mut tikv.key_prefix), number);
+    let key_prefix = spec.tikv.as_mut().map(|tikv| &mut tikv.key_prefix);
+    append_number(key_prefix.filter(|prefix| !prefix.is_empty()), number);
     append_number(spec.bootstrap.genesis_ref.as_mut().map(|reference| &mut reference.name), number);
     // A shard that is added after a restore has no backup.
     if number >= initial_shards(ledger) {

@@ -105,6 +105,13 @@ rules:
   - apiGroups: [batch]
     resources: [cronjobs]
     verbs: [list, create, patch]
+  # The gateway, and the account of the Job that makes a ledger's Secrets.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [list]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    verbs: [list]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -374,6 +381,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: CAIRN_OWN_IMAGE
+              value: ghcr.io/cairndb/cairn-operator@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
           ports:
             - {name: admin, containerPort: 8080}
           # Independent of the API server, because a restart would not repair it.

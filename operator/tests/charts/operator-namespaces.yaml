@@ -194,6 +194,13 @@ rules:
   - apiGroups: [batch]
     resources: [cronjobs]
     verbs: [list, create, patch]
+  # The gateway, and the account of the Job that makes a ledger's Secrets.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [list]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    verbs: [list]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -282,6 +289,13 @@ rules:
   - apiGroups: [batch]
     resources: [cronjobs]
     verbs: [list, create, patch]
+  # The gateway, and the account of the Job that makes a ledger's Secrets.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [list]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    verbs: [list]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -518,6 +532,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: CAIRN_OWN_IMAGE
+              value: ghcr.io/cairndb/cairn-operator:0.3.0
           ports:
             - {name: admin, containerPort: 8080}
           # Independent of the API server, because a restart would not repair it.

@@ -99,6 +99,13 @@ rules:
   - apiGroups: [batch]
     resources: [cronjobs]
     verbs: [list, create, patch]
+  # The gateway, and the account of the Job that makes a ledger's Secrets.
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [list]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    verbs: [list]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -398,6 +405,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: CAIRN_OWN_IMAGE
+              value: mirror.example:5000/all/cairndb/cairn-operator:0.3.0
             - name: TZ
               value: UTC
           ports:

@@ -196,6 +196,7 @@ impl RunningOperator {
             .build()
             .unwrap();
         let settings = Settings {
+            own_image: "cairn-operator:test".into(),
             namespaces: vec![namespace.into()],
             default_image: IMAGE.into(),
             pod_defaults: PodDefaults::default(),

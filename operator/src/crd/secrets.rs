@@ -1,0 +1,15 @@
+//! The public facts of the ledger's Secrets.
+
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+use super::ComponentState;
+
+/// The public facts of the ledger's Secrets.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SecretsStatus {
+    /// Whether it works as the spec describes.
+    #[serde(default)]
+    pub state: ComponentState,
+}

@@ -1,0 +1,41 @@
+//! The condition `ComponentsReady`, from the states that the controller of components has written.
+
+use super::ReportInput;
+use crate::{
+    components::has_components,
+    condition::{
+        ConditionStatus::{False, True},
+        ConditionType, Finding, Reason,
+    },
+};
+
+const TYPE: ConditionType = ConditionType::ComponentsReady;
+
+/// Returns `None` for a ledger without components.
+pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {
+    let cluster = input.cluster;
+    if !has_components(cluster) {
+        return None;
+    }
+    let states: Vec<_> =
+        cluster.status.iter().flat_map(|status| status.component_states()).collect();
+    let generation = cluster.metadata.generation.unwrap_or(0);
+    if states.is_empty() || states.iter().any(|(_, state)| state.observed_generation != generation)
+    {
+        let message = "the operator has yet to compare the components with this spec";
+        return Some(Finding::new(TYPE, False, Reason::Pending, message));
+    }
+    let unready: Vec<_> = states.iter().filter(|(_, state)| !state.ready).collect();
+    let Some((_, first)) = unready.first() else {
+        let fields: Vec<_> = states.iter().map(|(field, _)| *field).collect();
+        return Some(Finding::new(
+            TYPE,
+            True,
+            Reason::Ready,
+            format!("ready: {}", fields.join(", ")),
+        ));
+    };
+    let sentences: Vec<_> =
+        unready.iter().map(|(field, state)| format!("{field}: {}", state.message)).collect();
+    Some(Finding::new(TYPE, False, Reason::parse(&first.reason), sentences.join("; ")))
+}
