@@ -95,7 +95,8 @@ pub struct ObservedComponents<'a> {
     pub now: Timestamp,
     /// The ledger.
     pub cluster: &'a BlockchainCluster,
-    /// The objects with the ledger's name in [`LABEL_COMPONENT_OF`], each with its `kind`.
+    /// The objects with the ledger's name in [`LABEL_COMPONENT_OF`], each with its `kind`. With `spec.gateway`, also
+    /// the Service and the Deployment of the chart's gateway.
     pub objects: Vec<Value>,
     /// The ConfigMaps, claims and pods of the ledger's nodes, each with its `kind`.
     pub node_objects: Vec<Value>,

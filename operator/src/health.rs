@@ -233,7 +233,7 @@ pub fn blocks_behind(observed: &Observed, report: &NodeReport) -> u64 {
 }
 
 /// Why a container cannot be created, or why it has exited with an error.
-fn container_fault(container: &ContainerStatus) -> Option<Explanation> {
+pub(crate) fn container_fault(container: &ContainerStatus) -> Option<Explanation> {
     let state = container.state.as_ref();
     if let Some(waiting) = state.and_then(|state| state.waiting.as_ref())
         && let Some(reason) = waiting.reason.as_deref().and_then(translate_waiting_reason)

@@ -78,6 +78,11 @@ pub const PORT_ADMIN: u16 = 9986;
 /// Port for the other validators.
 pub const PORT_MESH: u16 = 9987;
 
+/// Port of the gateway for applications.
+pub const PORT_GATEWAY: u16 = 9980;
+/// Port of the gateway's health checks and metrics.
+pub const PORT_GATEWAY_ADMIN: u16 = 9981;
+
 /// Port of PD's clients.
 pub const PORT_PD: u16 = 2379;
 /// Port at which the sidecar of a PD or a store serves what PD knows, and metrics.
@@ -165,6 +170,30 @@ impl ClusterName {
     #[must_use]
     pub fn api_certificate(&self) -> String {
         format!("{}-api-tls", self.name)
+    }
+
+    /// The gateway's Service.
+    #[must_use]
+    pub fn gateway(&self) -> String {
+        format!("{}-gateway", self.name)
+    }
+
+    /// The gateway's Deployment, and its other objects.
+    #[must_use]
+    pub fn gateway_server(&self) -> String {
+        format!("{}-gateway-server", self.name)
+    }
+
+    /// The Secret from which the keys of the gateway's accounts follow, unless the spec names another.
+    #[must_use]
+    pub fn gateway_secret(&self) -> String {
+        format!("{}-gateway-secret", self.name)
+    }
+
+    /// The Secret with the API keys of the gateway's callers, unless the spec names another.
+    #[must_use]
+    pub fn gateway_keys(&self) -> String {
+        format!("{}-gateway-keys", self.name)
     }
 
     /// The ConfigMap with the genesis document.

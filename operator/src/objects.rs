@@ -32,11 +32,13 @@ mod validator;
 use serde::Serialize;
 use serde_json::Value;
 
-pub(crate) use config::{DATA_DIRECTORY, member_key_path};
+pub(crate) use config::{DATA_DIRECTORY, any_address, member_key_path, to_toml_text};
 pub(crate) use connection::client_url;
 pub use disruption::MissingVotes;
 pub(crate) use overrides::merge;
-pub(crate) use pod::{pod_security, proxy_variables, restricted_container};
+pub(crate) use pod::{
+    container_port, customize, pod_security, probe, proxy_variables, restricted_container,
+};
 pub(crate) use restore::restores_through;
 pub(crate) use validator::claim_spec;
 pub use validator::{claim, config, genesis, stateful_set, template_hash};

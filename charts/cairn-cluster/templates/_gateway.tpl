@@ -5,6 +5,9 @@
 {{- if not (hasKey $gateway "podSecurityContext") }}
   {{- fail "the defaults of gateway are missing: upgrade with --reset-then-reuse-values" }}
 {{- end }}
+{{- if include "cairn-cluster.hasSpecGateway" . }}
+  {{- fail "gateway.enabled and spec.gateway are two gateways: set gateway.enabled=false" }}
+{{- end }}
 {{- if .Values.sharding }}
   {{- fail "a gateway serves one ledger, and cannot be used with sharding" }}
 {{- end }}
@@ -41,6 +44,29 @@
     {{- end }}
   {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* Not empty if the operator runs the gateway. `gateway: {}` is empty, and so false in a condition. */}}
+{{- define "cairn-cluster.hasSpecGateway" -}}
+{{- if kindIs "map" .Values.spec.gateway }}true{{ end }}
+{{- end }}
+
+{{/* The fingerprint with which the gateway of gateway.enabled serves now, if it does. */}}
+{{- define "cairn-cluster.servingFingerprint" -}}
+{{- $present := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-gateway" (.Values.name | default .Release.Name)) }}
+{{- if ($present.status).availableReplicas }}
+{{- dig "metadata" "annotations" "cairndb.io/gateway-fingerprint" "" $present }}
+{{- end }}
+{{- end }}
+
+{{/* The Service for applications. It selects the pods of spec.gateway too. */}}
+{{- define "cairn-cluster.gatewayService" -}}
+apiVersion: v1
+kind: Service
+metadata: {{- include "cairn-cluster.gatewayMetadata" (dict "suffix" "" "root" .) | fromJson | toYaml | nindent 2 }}
+spec:
+  selector: {{ include "cairn-cluster.gatewaySelector" . }}
+  ports: [{name: api, port: 9980}]
 {{- end }}
 
 {{/* The URL of the ledger's Service, with a host name that its certificate has. */}}

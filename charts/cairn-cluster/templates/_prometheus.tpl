@@ -16,7 +16,7 @@ scrape_configs:
         labels: {{ dict "namespace" $namespace "pod" (printf "%s-%s-0" $ledger .name) "cairndb_io_cluster" $ledger "cairndb_io_validator" .name | toJson }}
       {{- end }}
       {{- end }}
-  {{- if (.Values.gateway).enabled }}
+  {{- if or (.Values.gateway).enabled (include "cairn-cluster.hasSpecGateway" .) }}
   - job_name: cairn-gateway
     dns_sd_configs:
       - names: ["_admin._tcp.{{ first $ledgers }}-gateway-replicas.{{ $namespace }}.svc"]
@@ -24,6 +24,22 @@ scrape_configs:
       - {target_label: namespace, replacement: {{ quote $namespace }}}
       - {target_label: cairndb_io_cluster, replacement: {{ first $ledgers | quote }}}
       - {target_label: cairndb_io_gateway, source_labels: [__address__], regex: '([^.]+)\..*'}
+  {{- end }}
+  {{- if include "cairn-cluster.hasManagedTikv" $spec }}
+  {{- range $job, $path := dict "cairn-tikv" "/metrics" "cairn-tikv-server" "/server/metrics" }}
+  - job_name: {{ $job }}
+    metrics_path: {{ $path }}
+    dns_sd_configs:
+      - names:
+          {{- range $ledgers }}
+          - _admin._tcp.{{ . }}-tikv-pd.{{ $namespace }}.svc
+          - _admin._tcp.{{ . }}-tikv-store.{{ $namespace }}.svc
+          {{- end }}
+    relabel_configs:
+      - {target_label: namespace, replacement: {{ quote $namespace }}}
+      - {target_label: cairndb_io_cluster, source_labels: [__meta_dns_name], regex: '_admin\._tcp\.([^.]+)-tikv-(?:pd|store)\..*'}
+      - {target_label: pod, source_labels: [__address__], regex: '([^.]+)\..*'}
+  {{- end }}
   {{- end }}
   - job_name: cairn-operator
     dns_sd_configs:

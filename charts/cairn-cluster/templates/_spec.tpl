@@ -4,7 +4,13 @@
 {{- if ne .Values.preset "none" }}
 {{- $spec = .Files.Get (printf "presets/%s.yaml" .Values.preset) | fromYaml }}
 {{- end }}
+{{- if or .Subcharts.tikv (.Values.spec.tikv).pdEndpoints }}
+{{- $spec = omit $spec "tikv" }}
+{{- end }}
 {{- with .Subcharts.tikv }}
+{{- if include "cairn-cluster.hasManagedTikv" $.Values.spec }}
+{{- fail "tikv.enabled and spec.tikv.managed are two TiKVs, and blocks do not move between them: a ledger that has tikv.enabled keeps it" }}
+{{- end }}
 {{- if or ($.Values.spec.tikv).pdEndpoints ($.Values.spec.tikv).tls }}
 {{- fail "tikv.enabled installs a TiKV without TLS, and spec.tikv describes another one: remove tikv.enabled, or spec.tikv.pdEndpoints and spec.tikv.tls" }}
 {{- end }}
@@ -23,8 +29,14 @@
 {{- $spec = mergeOverwrite $spec (dict "monitoring" (dict "labels" (deepCopy .))) }}
 {{- end }}
 {{- $spec = mergeOverwrite $spec .Values.spec }}
-{{- if and .Subcharts.tikv (ne $spec.order.type "TiKV") (ne $spec.store.type "TiKV") }}
+{{- $isChosen := or .Subcharts.tikv (not .Values.spec.tikv) (include "cairn-cluster.hasManagedTikv" $spec) }}
+{{- if and $isChosen (ne (dig "order" "type" "" $spec) "TiKV") (ne (dig "store" "type" "" $spec) "TiKV") }}
 {{- $spec = omit $spec "tikv" }}
 {{- end }}
 {{- toYaml $spec }}
+{{- end }}
+
+{{/* Not empty if the operator runs the TiKV of a spec. */}}
+{{- define "cairn-cluster.hasManagedTikv" -}}
+{{- if kindIs "map" (.tikv).managed }}true{{ end }}
 {{- end }}

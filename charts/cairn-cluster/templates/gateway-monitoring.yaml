@@ -1,4 +1,4 @@
-{{- if (.Values.gateway).enabled }}
+{{- if or (.Values.gateway).enabled (include "cairn-cluster.hasSpecGateway" .) }}
 {{- $monitoring := (include "cairn-cluster.spec" . | fromYaml).monitoring | default dict }}
 {{- $selector := include "cairn-cluster.gatewaySelector" . }}
 {{- if (.Values.prometheus).enabled }}
@@ -13,7 +13,7 @@ spec:
   selector: {{ $selector }}
   ports: [{name: admin, port: 9981}]
 {{- end }}
-{{- if and $monitoring.podMonitor (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PodMonitor") }}
+{{- if and (.Values.gateway).enabled $monitoring.podMonitor (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PodMonitor") }}
 {{- $metadata := include "cairn-cluster.gatewayMetadata" (dict "suffix" "" "root" .) | fromJson }}
 ---
 apiVersion: monitoring.coreos.com/v1

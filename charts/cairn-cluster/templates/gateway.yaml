@@ -4,9 +4,8 @@
 {{- $spec := include "cairn-cluster.spec" . | fromYaml }}
 {{- $selector := include "cairn-cluster.gatewaySelector" . }}
 {{- $metadata := include "cairn-cluster.gatewayMetadata" (dict "suffix" "" "root" .) | fromJson }}
-{{- $present := lookup "apps/v1" "Deployment" .Release.Namespace $metadata.name }}
-{{- $serving := dig "metadata" "annotations" "cairndb.io/gateway-fingerprint" $gateway.fingerprint $present }}
-{{- if and (ne $serving $gateway.fingerprint) ($present.status).availableReplicas }}
+{{- $serving := include "cairn-cluster.servingFingerprint" . }}
+{{- if and $serving (ne $serving $gateway.fingerprint) }}
 {{- fail (printf "the gateway serves with the fingerprint %s, and with another secret every account has another key and no shares: keep gateway.fingerprint, or set gateway.enabled=false first" $serving) }}
 {{- end }}
 {{- $files := dict "gateway.toml" (include "cairn-cluster.gatewayConfig" .) }}
@@ -17,12 +16,7 @@ kind: ConfigMap
 metadata: {{- toYaml $metadata | nindent 2 }}
 data: {{- toYaml $files | nindent 2 }}
 ---
-apiVersion: v1
-kind: Service
-metadata: {{- toYaml $metadata | nindent 2 }}
-spec:
-  selector: {{ $selector }}
-  ports: [{name: api, port: 9980}]
+{{ include "cairn-cluster.gatewayService" . }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 4c1f05e1ef49d6ac3a76821ed3bdf0e9
+    cairndb.io/schema-hash: d8e68b635e9d1460bd4b4c3c03df0545
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -893,6 +893,507 @@ spec:
                 maxItems: 31
                 type: array
                 x-kubernetes-list-type: set
+              gateway:
+                description: >-
+                  A gateway, which signs plain JSON for your applications; {} has the defaults.
+                  See docs/guides/kubernetes.md#run-a-gateway. None by default.
+                properties:
+                  abandonFingerprint:
+                    description: >-
+                      Set it to status.gateway.fingerprint to serve with another secret. Every
+                      account then has another key, and none of its shares. None by default.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a fingerprint is 16 of 0-9 and a-f, as cairn gateway init prints it
+                      rule: self.matches('^[0-9a-f]{16}$')
+                  apiFrom:
+                    description: Who may connect, as NetworkPolicyPeers. Everyone by default.
+                    items:
+                      description: >-
+                        NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain
+                        combinations of fields are allowed
+                      properties:
+                        ipBlock:
+                          description: >-
+                            ipBlock defines policy on a particular IPBlock. If this field is set then
+                            neither of the other fields can be.
+                          properties:
+                            cidr:
+                              description: >-
+                                cidr is a string representing the IPBlock Valid examples are "192.168.1.0/24"
+                                or "2001:db8::/64"
+                              maxLength: 1024
+                              type: string
+                            except:
+                              description: >-
+                                except is a slice of CIDRs that should not be included within an IPBlock Valid
+                                examples are "192.168.1.0/24" or "2001:db8::/64" Except values will be rejected
+                                if they are outside the cidr range
+                              items:
+                                maxLength: 1024
+                                type: string
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          type: object
+                        namespaceSelector:
+                          description: |-
+                            namespaceSelector selects namespaces using cluster-scoped labels. This field follows standard label selector semantics; if present but empty, it selects all namespaces.
+
+                            If podSelector is also set, then the NetworkPolicyPeer as a whole selects the pods matching podSelector in the namespaces selected by namespaceSelector. Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                          properties:
+                            matchExpressions:
+                              description: >-
+                                matchExpressions is a list of label selector requirements. The requirements are
+                                ANDed.
+                              items:
+                                description: >-
+                                  A label selector requirement is a selector that contains values, a key, and an
+                                  operator that relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector applies to.
+                                    maxLength: 1024
+                                    type: string
+                                  operator:
+                                    description: >-
+                                      operator represents a key's relationship to a set of values. Valid operators
+                                      are In, NotIn, Exists and DoesNotExist.
+                                    maxLength: 1024
+                                    type: string
+                                  values:
+                                    description: >-
+                                      values is an array of string values. If the operator is In or NotIn, the values
+                                      array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                      array must be empty. This array is replaced during a strategic merge patch.
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 64
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              description: >-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                "key", the operator is "In", and the values array contains only "value". The
+                                requirements are ANDed.
+                              maxProperties: 64
+                              type: object
+                          type: object
+                        podSelector:
+                          description: |-
+                            podSelector is a label selector which selects pods. This field follows standard label selector semantics; if present but empty, it selects all pods.
+
+                            If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects the pods matching podSelector in the Namespaces selected by NamespaceSelector. Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                          properties:
+                            matchExpressions:
+                              description: >-
+                                matchExpressions is a list of label selector requirements. The requirements are
+                                ANDed.
+                              items:
+                                description: >-
+                                  A label selector requirement is a selector that contains values, a key, and an
+                                  operator that relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector applies to.
+                                    maxLength: 1024
+                                    type: string
+                                  operator:
+                                    description: >-
+                                      operator represents a key's relationship to a set of values. Valid operators
+                                      are In, NotIn, Exists and DoesNotExist.
+                                    maxLength: 1024
+                                    type: string
+                                  values:
+                                    description: >-
+                                      values is an array of string values. If the operator is In or NotIn, the values
+                                      array must be non-empty. If the operator is Exists or DoesNotExist, the values
+                                      array must be empty. This array is replaced during a strategic merge patch.
+                                    items:
+                                      maxLength: 1024
+                                      type: string
+                                    maxItems: 64
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              maxItems: 64
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                maxLength: 1024
+                                type: string
+                              description: >-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the
+                                matchLabels map is equivalent to an element of matchExpressions, whose key field is
+                                "key", the operator is "In", and the values array contains only "value". The
+                                requirements are ANDed.
+                              maxProperties: 64
+                              type: object
+                          type: object
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  config:
+                    description: >-
+                      Further fields of `gateway.toml`, such as api.oidc; see
+                      docs/reference/gateway.md. None by default.
+                    properties:
+                      fingerprint:
+                        maxLength: 1024
+                        type: string
+                      grants:
+                        items:
+                          type: object
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      secret_file:
+                        maxLength: 1024
+                        type: string
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: "the operator writes secret_file, fingerprint and grants: set secretName, fingerprint and grants of spec.gateway"
+                      rule: "!has(self.secret_file) && !has(self.fingerprint) && !has(self.grants)"
+                  fingerprint:
+                    description: >-
+                      The fingerprint of the secret, as "cairn gateway init" prints it. A pod with
+                      another secret does not start. status.secrets.gatewayFingerprint by default.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a fingerprint is 16 of 0-9 and a-f, as cairn gateway init prints it
+                      rule: self.matches('^[0-9a-f]{16}$')
+                  grants:
+                    description: What each caller may do. By default the key admin may do everything.
+                    items:
+                      description: Actions on accounts, for one credential.
+                      properties:
+                        accounts:
+                          description: "The accounts that it may use: names, prefixes such as \"customers:\", or \"*\"."
+                          items:
+                            maxLength: 1024
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        actions:
+                          description: Actions such as read and transfer, or "*"; see docs/reference/gateway.md.
+                          items:
+                            maxLength: 1024
+                            type: string
+                          maxItems: 64
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        key:
+                          description: The name of an API key, not the key. None by default.
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        recipients:
+                          description: Further accounts that it may pay. None by default.
+                          items:
+                            maxLength: 1024
+                            type: string
+                          maxItems: 256
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        subject:
+                          description: The subject of tokens, with config.api.oidc. None by default.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                      required:
+                      - accounts
+                      - actions
+                      type: object
+                      x-kubernetes-validations:
+                      - message: set either key or subject
+                        rule: has(self.key) != has(self.subject)
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  image:
+                    description: >-
+                      Its image, such as registry.example/cairn:1.2. That of the validators by
+                      default.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                  keysSecretName:
+                    description: >-
+                      Your Secret with the file api-keys.toml, which lists the callers' API keys.
+                      Changes need no restart. By default a Job makes the Secret NAME-gateway-keys, with
+                      the key admin in its entry api-key.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  ledger:
+                    default: {}
+                    description: How the gateway reaches the validators.
+                    properties:
+                      apiKeySecret:
+                        description: A Secret with the gateway's own API key at the validators. None by default.
+                        properties:
+                          key:
+                            description: The key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                              rule: self.matches('^[-._a-zA-Z0-9]+$')
+                          name:
+                            description: The name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - key
+                        - name
+                        type: object
+                      caSecret:
+                        description: >-
+                          A Secret with the authorities of the validators' certificate.
+                          spec.api.tls.caBundle by default.
+                        properties:
+                          key:
+                            description: The key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a key must be letters, digits, -, _ and ., for example "genesis.json"
+                              rule: self.matches('^[-._a-zA-Z0-9]+$')
+                          name:
+                            description: The name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                              rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                        required:
+                        - key
+                        - name
+                        type: object
+                      url:
+                        description: URLs of validators, separated by commas. The ledger's Service by default.
+                        maxLength: 1024
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            must be http or https URLs without credentials, for example
+                            "https://a.example:9984,https://b.example:9984"
+                          rule: self.matches('^https?://[^@, ]+(, ?https?://[^@, ]+)*$')
+                    type: object
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    description: Labels that its nodes must have. None by default.
+                    maxProperties: 32
+                    type: object
+                  podOverrides:
+                    description: >-
+                      A PodTemplateSpec that is merged over the operator's, whose container is named
+                      gateway. None by default.
+                    properties:
+                      metadata:
+                        properties:
+                          annotations:
+                            additionalProperties:
+                              maxLength: 4096
+                              type: string
+                            maxProperties: 64
+                            type: object
+                          labels:
+                            additionalProperties:
+                              maxLength: 63
+                              type: string
+                            maxProperties: 32
+                            type: object
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      spec:
+                        properties:
+                          activeDeadlineSeconds:
+                            type: integer
+                          automountServiceAccountToken:
+                            type: boolean
+                          hostIPC:
+                            type: boolean
+                          hostNetwork:
+                            type: boolean
+                          hostPID:
+                            type: boolean
+                          hostname:
+                            maxLength: 1024
+                            type: string
+                          nodeName:
+                            maxLength: 1024
+                            type: string
+                          restartPolicy:
+                            maxLength: 1024
+                            type: string
+                          serviceAccount:
+                            maxLength: 1024
+                            type: string
+                          serviceAccountName:
+                            maxLength: 1024
+                            type: string
+                          subdomain:
+                            maxLength: 1024
+                            type: string
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    x-kubernetes-validations:
+                    - message: "podOverrides.metadata.labels: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                      rule: "!has(self.metadata) || !has(self.metadata.labels) || self.metadata.labels.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                    - message: "podOverrides.metadata.annotations: keys that begin with cairndb.io/ or app.kubernetes.io/ are reserved for the operator"
+                      rule: "!has(self.metadata) || !has(self.metadata.annotations) || self.metadata.annotations.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))"
+                    - message: "podOverrides.spec.restartPolicy is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.restartPolicy)"
+                    - message: "podOverrides.spec.serviceAccountName is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.serviceAccountName)"
+                    - message: "podOverrides.spec.serviceAccount is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.serviceAccount)"
+                    - message: "podOverrides.spec.automountServiceAccountToken is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.automountServiceAccountToken)"
+                    - message: "podOverrides.spec.hostNetwork is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostNetwork)"
+                    - message: "podOverrides.spec.hostPID is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostPID)"
+                    - message: "podOverrides.spec.hostIPC is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostIPC)"
+                    - message: "podOverrides.spec.hostname is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.hostname)"
+                    - message: "podOverrides.spec.subdomain is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.subdomain)"
+                    - message: "podOverrides.spec.nodeName is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.nodeName)"
+                    - message: "podOverrides.spec.activeDeadlineSeconds is set by the operator: remove it"
+                      rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
+                  replicas:
+                    description: "Number of pods: 0 to 64. 2 by default."
+                    maximum: 64
+                    minimum: 0
+                    type: integer
+                  resources:
+                    description: >-
+                      CPU and memory of each pod. By default requests of 50m and 128Mi, and a limit
+                      of 512Mi.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                          x-kubernetes-int-or-string: true
+                        description: The most that the container may use, by resource. None by default.
+                        maxProperties: 16
+                        type: object
+                      requests:
+                        additionalProperties:
+                          pattern: ^[+]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                          x-kubernetes-int-or-string: true
+                        description: "What the scheduler reserves, by resource, such as cpu: 500m and memory: 2Gi. None by default."
+                        maxProperties: 16
+                        type: object
+                    type: object
+                  secretName:
+                    description: >-
+                      Your Secret with the file gateway.secret, from which the keys of all accounts
+                      follow. Its files are in /etc/cairn-gateway-secret. By default a Job makes the
+                      Secret NAME-gateway-secret.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  tlsSecretName:
+                    description: A Secret of type kubernetes.io/tls. Plain HTTP by default.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
+                      rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  tolerations:
+                    description: Taints that its pods tolerate. None by default.
+                    items:
+                      description: >-
+                        The pod this Toleration is attached to tolerates any taint that matches the
+                        triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: >-
+                            Effect indicates the taint effect to match. Empty means match all taint
+                            effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          maxLength: 1024
+                          type: string
+                        key:
+                          description: >-
+                            Key is the taint key that the toleration applies to. Empty means match all
+                            taint keys. If the key is empty, operator must be Exists; this combination means to
+                            match all values and all keys.
+                          maxLength: 1024
+                          type: string
+                        operator:
+                          description: >-
+                            Operator represents a key's relationship to the value. Valid operators are
+                            Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so
+                            that a pod can tolerate all taints of a particular category.
+                          maxLength: 1024
+                          type: string
+                        tolerationSeconds:
+                          description: >-
+                            TolerationSeconds represents the period of time the toleration (which must be
+                            of effect NoExecute, otherwise this field is ignored) tolerates the taint. By
+                            default, it is not set, which means tolerate the taint forever (do not evict). Zero
+                            and negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: >-
+                            Value is the taint value the toleration matches to. If the operator is Exists,
+                            the value should be empty, otherwise just a regular string.
+                          maxLength: 1024
+                          type: string
+                      type: object
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+                x-kubernetes-validations:
+                - message: secretName needs fingerprint, which cairn gateway init prints
+                  rule: "!has(self.secretName) || has(self.fingerprint)"
+                - message: "keysSecretName needs grants, or no caller could do anything: add one such as {key: shop, accounts: ['*'], actions: ['*']}"
+                  rule: "!has(self.keysSecretName) || (has(self.grants) && self.grants.size() > 0)"
               image:
                 default: {}
                 description: The validators' image.
@@ -3810,6 +4311,12 @@ spec:
             - fieldPath: .observers.keySecret
               message: "this is a validator's member key: make another for the observers with cairn key new"
               rule: "!has(self.observers) || !has(self.observers.keySecret) || !self.validators.exists(v, has(v.memberKeySecret) && v.memberKeySecret.name == self.observers.keySecret.name && v.memberKeySecret.key == self.observers.keySecret.key)"
+            - fieldPath: .gateway
+              message: "the gateway's objects have the names of a validator gateway or gateway-…: rename the validator"
+              rule: "!has(self.gateway) || !self.validators.exists(v, v.name == 'gateway' || v.name.startsWith('gateway-'))"
+            - fieldPath: .gateway
+              message: "the gateway needs validators whose certificate it can verify: set api.tls.caBundle or gateway.ledger.caSecret, or gateway.ledger.url for a public certificate or validators elsewhere"
+              rule: "!has(self.gateway) || has(self.gateway.ledger.url) || (self.validators.size() > 0 && (!has(self.api.tls) || has(self.api.tls.caBundle) || has(self.gateway.ledger.caSecret)))"
             - fieldPath: .storage
               message: "storageClassName is immutable for validators that exist: their volumes cannot be moved; only new validators can have another class"
               rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? (has(v.storage.storageClassName) ? v.storage.storageClassName : '(default)') : (has(self.storage.data.storageClassName) ? self.storage.data.storageClassName : '(default)')) == (has(o.storage) ? (has(o.storage.storageClassName) ? o.storage.storageClassName : '(default)') : (has(oldSelf.storage.data.storageClassName) ? oldSelf.storage.data.storageClassName : '(default)'))))"
@@ -3896,13 +4403,23 @@ spec:
               gateway:
                 description: The gateway of spec.gateway.
                 properties:
+                  fingerprint:
+                    description: >-
+                      The fingerprint of the secret that it has served with. It stays when
+                      spec.gateway is removed.
+                    type: string
+                  readyReplicas:
+                    default: 0
+                    description: Number of pods that serve.
+                    minimum: 0
+                    type: integer
                   state:
                     default:
                       message: ""
                       observedGeneration: 0
                       ready: false
                       reason: ""
-                    description: Whether it works as the spec describes.
+                    description: Whether it serves as the spec describes.
                     properties:
                       message:
                         default: ""
@@ -3922,6 +4439,9 @@ spec:
                         description: The cause, as the reason of a condition.
                         type: string
                     type: object
+                  url:
+                    description: Where applications in this Kubernetes cluster reach it.
+                    type: string
                 type: object
               image:
                 description: The image of validators that have none of their own.
@@ -4100,6 +4620,9 @@ spec:
               secrets:
                 description: The Secrets that a Job makes for this ledger.
                 properties:
+                  gatewayFingerprint:
+                    description: The fingerprint of the secret in the Secret NAME-gateway-secret.
+                    type: string
                   state:
                     default:
                       message: ""

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: cced41609df893824bb331ba11f18e17
+    cairndb.io/schema-hash: 8bf126706defd72b76950e957ff4cae3
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -1174,6 +1174,10 @@ spec:
                     maxItems: 31
                     type: array
                     x-kubernetes-list-type: set
+                  gateway:
+                    description: Shards cannot have a gateway. None by default.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   image:
                     default: {}
                     description: The validators' image.
@@ -4091,12 +4095,17 @@ spec:
                 - fieldPath: .observers.keySecret
                   message: "this is a validator's member key: make another for the observers with cairn key new"
                   rule: "!has(self.observers) || !has(self.observers.keySecret) || !self.validators.exists(v, has(v.memberKeySecret) && v.memberKeySecret.name == self.observers.keySecret.name && v.memberKeySecret.key == self.observers.keySecret.key)"
+                - fieldPath: .gateway
+                  message: "the gateway's objects have the names of a validator gateway or gateway-…: rename the validator"
+                  rule: "!has(self.gateway) || !self.validators.exists(v, v.name == 'gateway' || v.name.startsWith('gateway-'))"
                 - fieldPath: .storage
                   message: "storageClassName is immutable for validators that exist: their volumes cannot be moved; only new validators can have another class"
                   rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? (has(v.storage.storageClassName) ? v.storage.storageClassName : '(default)') : (has(self.storage.data.storageClassName) ? self.storage.data.storageClassName : '(default)')) == (has(o.storage) ? (has(o.storage.storageClassName) ? o.storage.storageClassName : '(default)') : (has(oldSelf.storage.data.storageClassName) ? oldSelf.storage.data.storageClassName : '(default)'))))"
                 - fieldPath: .storage
                   message: "accessMode is immutable for validators that exist: their volumes keep it; only new validators can have another mode"
                   rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || (has(v.storage) ? v.storage.accessMode : self.storage.data.accessMode) == (has(o.storage) ? o.storage.accessMode : oldSelf.storage.data.accessMode)))"
+                - message: "a gateway serves one ledger, and no shards: remove gateway"
+                  rule: "!has(self.gateway)"
                 - message: shards need validators
                   rule: self.validators.size() > 0
                 - message: "shards need protocol 3: remove chain.protocol"

@@ -43,7 +43,7 @@ Creating an object by server-side apply needs `create` and `patch`.
 # The gateway, and the account of the Job that makes a ledger's Secrets.
 - apiGroups: [apps]
   resources: [deployments]
-  verbs: [list]
+  verbs: [list, create, patch, delete]
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [rolebindings]
   verbs: [list]

@@ -33,7 +33,7 @@ fn last_segment(image: &str) -> &str {
 
 /// Splits an image into its repository, and its tag or digest with the character before it.
 /// A registry's port is not a tag.
-fn split_version(image: &str) -> (&str, &str) {
+pub(crate) fn split_version(image: &str) -> (&str, &str) {
     let last_segment_start = image.rfind('/').map_or(0, |slash| slash + 1);
     match image[last_segment_start..].find([':', '@']) {
         Some(offset) => image.split_at(last_segment_start + offset),

@@ -312,6 +312,19 @@ reasons! {
     /// A sink has failed, and does not retry.
     SinkStopped,
 
+    // The gateway.
+
+    /// The gateway waits for its Secret, or its pods start.
+    GatewayStarting,
+    /// A pod of the gateway cannot be created, or does not run.
+    GatewayFailing,
+    /// With this spec, the gateway could not pay.
+    GatewayInvalid,
+    /// The chart still runs a gateway for this ledger.
+    GatewayOfChart,
+    /// The gateway's secret is another than the one that it has served with.
+    FingerprintChanged,
+
     // Links and shards.
 
     /// Every link is open.

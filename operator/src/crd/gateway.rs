@@ -1,15 +1,208 @@
-//! The gateway.
+//! `cairn gateway`, which signs plain JSON for applications. `spec.api.gateway` is something else: a route of
+//! Kubernetes' Gateway API.
 
-use kube::KubeSchema;
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::{
+    core::v1::{ResourceRequirements, Toleration},
+    networking::v1::NetworkPolicyPeer,
+};
+use kube::{KubeSchema, core::Rule};
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-use super::ComponentState;
+use super::{ComponentState, SecretKeyRef, rules, schemas};
 
-/// The gateway.
+/// The gateway that this object runs.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = own_secret_has_its_fingerprint(), validation = own_keys_have_grants())]
+pub struct LedgerGatewaySpec {
+    /// Number of pods: 0 to 64. 2 by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 64))]
+    pub replicas: Option<u8>,
+    /// Your Secret with the file gateway.secret, from which the keys of all accounts follow. Its files are in
+    /// /etc/cairn-gateway-secret. By default a Job makes the Secret NAME-gateway-secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::object_name())]
+    pub secret_name: Option<String>,
+    /// The fingerprint of the secret, as "cairn gateway init" prints it. A pod with another secret does not
+    /// start. status.secrets.gatewayFingerprint by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16))]
+    #[x_kube(validation = fingerprint())]
+    pub fingerprint: Option<String>,
+    /// Set it to status.gateway.fingerprint to serve with another secret. Every account then has another key,
+    /// and none of its shares. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16))]
+    #[x_kube(validation = fingerprint())]
+    pub abandon_fingerprint: Option<String>,
+    /// Your Secret with the file api-keys.toml, which lists the callers' API keys. Changes need no restart. By
+    /// default a Job makes the Secret NAME-gateway-keys, with the key admin in its entry api-key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::object_name())]
+    pub keys_secret_name: Option<String>,
+    /// What each caller may do. By default the key admin may do everything.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub grants: Vec<GatewayGrant>,
+    /// A Secret of type kubernetes.io/tls. Plain HTTP by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    #[x_kube(validation = rules::object_name())]
+    pub tls_secret_name: Option<String>,
+    /// Further fields of `gateway.toml`, such as api.oidc; see docs/reference/gateway.md. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "config")]
+    pub config: Option<serde_json::Value>,
+    /// Who may connect, as NetworkPolicyPeers. Everyone by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub api_from: Vec<NetworkPolicyPeer>,
+    /// How the gateway reaches the validators.
+    #[serde(default)]
+    pub ledger: GatewayLedger,
+    /// Its image, such as registry.example/cairn:1.2. That of the validators by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512))]
+    pub image: Option<String>,
+    /// CPU and memory of each pod. By default requests of 50m and 128Mi, and a limit of 512Mi.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schemas::resources")]
+    pub resources: Option<ResourceRequirements>,
+    /// Labels that its nodes must have. None by default.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schemas::node_labels")]
+    pub node_selector: BTreeMap<String, String>,
+    /// Taints that its pods tolerate. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 32))]
+    pub tolerations: Vec<Toleration>,
+    /// A PodTemplateSpec that is merged over the operator's, whose container is named gateway. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schemas::pod_overrides")]
+    pub pod_overrides: Option<serde_json::Value>,
+}
+
+/// Actions on accounts, for one credential.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[x_kube(validation = one_credential())]
+pub struct GatewayGrant {
+    /// The name of an API key, not the key. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub key: Option<String>,
+    /// The subject of tokens, with config.api.oidc. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 255))]
+    pub subject: Option<String>,
+    /// The accounts that it may use: names, prefixes such as "customers:", or "*".
+    #[schemars(length(max = 256))]
+    pub accounts: Vec<String>,
+    /// Further accounts that it may pay. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub recipients: Vec<String>,
+    /// Actions such as read and transfer, or "*"; see docs/reference/gateway.md.
+    pub actions: Vec<String>,
+}
+
+/// How the gateway reaches the validators.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct GatewayLedger {
+    /// URLs of validators, separated by commas. The ledger's Service by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = urls())]
+    pub url: Option<String>,
+    /// A Secret with the gateway's own API key at the validators. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_key_secret: Option<SecretKeyRef>,
+    /// A Secret with the authorities of the validators' certificate. spec.api.tls.caBundle by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_secret: Option<SecretKeyRef>,
+}
+
+/// The state of the gateway.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GatewayStatus {
-    /// Whether it works as the spec describes.
+    /// Whether it serves as the spec describes.
     #[serde(default)]
     pub state: ComponentState,
+    /// Where applications in this Kubernetes cluster reach it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+    /// Number of pods that serve.
+    #[serde(default)]
+    pub ready_replicas: u32,
+    /// The fingerprint of the secret that it has served with. It stays when spec.gateway is removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<String>,
+}
+
+/// Fields of `gateway.toml`. Only the rejected ones have a schema, because CEL sees no others.
+fn config(_: &mut SchemaGenerator) -> Schema {
+    let rule = Rule::new("!has(self.secret_file) && !has(self.fingerprint) && !has(self.grants)")
+        .message("the operator writes secret_file, fingerprint and grants: set secretName, fingerprint and grants of spec.gateway");
+    json_schema!({
+        "type": "object",
+        "x-kubernetes-preserve-unknown-fields": true,
+        "x-kubernetes-validations": [rule],
+        "properties": {
+            "secret_file": { "type": "string" },
+            "fingerprint": { "type": "string" },
+            "grants": { "type": "array", "items": { "type": "object" } },
+        },
+    })
+}
+
+fn fingerprint() -> Rule {
+    Rule::new("self.matches('^[0-9a-f]{16}$')")
+        .message("a fingerprint is 16 of 0-9 and a-f, as cairn gateway init prints it")
+}
+
+/// The operator reads no Secret, so only the fingerprint tells it that the secret is another.
+fn own_secret_has_its_fingerprint() -> Rule {
+    Rule::new("!has(self.secretName) || has(self.fingerprint)")
+        .message("secretName needs fingerprint, which cairn gateway init prints")
+}
+
+fn own_keys_have_grants() -> Rule {
+    Rule::new("!has(self.keysSecretName) || (has(self.grants) && self.grants.size() > 0)").message(
+        "keysSecretName needs grants, or no caller could do anything: add one such as {key: shop, accounts: ['*'], actions: ['*']}",
+    )
+}
+
+fn one_credential() -> Rule {
+    Rule::new("has(self.key) != has(self.subject)").message("set either key or subject")
+}
+
+/// Credentials would be readable by everyone who may read the object.
+fn urls() -> Rule {
+    Rule::new("self.matches('^https?://[^@, ]+(, ?https?://[^@, ]+)*$')").message(
+        "must be http or https URLs without credentials, for example \"https://a.example:9984,https://b.example:9984\"",
+    )
+}
+
+pub(super) fn names_of_the_gateway_are_free() -> Rule {
+    Rule::new("!has(self.gateway) || !self.validators.exists(v, v.name == 'gateway' || v.name.startsWith('gateway-'))")
+        .message("the gateway's objects have the names of a validator gateway or gateway-…: rename the validator")
+        .field_path(".gateway")
+}
+
+pub(super) fn gateway_reaches_validators() -> Rule {
+    Rule::new(
+        "!has(self.gateway) || has(self.gateway.ledger.url) || (self.validators.size() > 0 \
+         && (!has(self.api.tls) || has(self.api.tls.caBundle) || has(self.gateway.ledger.caSecret)))",
+    )
+    .message(
+        "the gateway needs validators whose certificate it can verify: set api.tls.caBundle or gateway.ledger.caSecret, \
+         or gateway.ledger.url for a public certificate or validators elsewhere",
+    )
+    .field_path(".gateway")
 }

@@ -12,4 +12,7 @@ pub struct SecretsStatus {
     /// Whether it works as the spec describes.
     #[serde(default)]
     pub state: ComponentState,
+    /// The fingerprint of the secret in the Secret NAME-gateway-secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway_fingerprint: Option<String>,
 }

@@ -121,7 +121,8 @@ pub struct ShardStatus {
 }
 
 /// What a template needs besides the rules of a BlockchainCluster.
-const TEMPLATE_RULES: [(&str, &str); 6] = [
+const TEMPLATE_RULES: [(&str, &str); 7] = [
+    ("!has(self.gateway)", "a gateway serves one ledger, and no shards: remove gateway"),
     ("self.validators.size() > 0", "shards need validators"),
     (
         "!has(self.chain.protocol) || self.chain.protocol >= 3",
@@ -149,8 +150,15 @@ const TEMPLATE_RULES: [(&str, &str); 6] = [
 fn template(generator: &mut SchemaGenerator) -> Schema {
     let mut schema = BlockchainClusterSpec::json_schema(generator);
     let rules = schema.get_mut("x-kubernetes-validations").and_then(Value::as_array_mut);
-    let further = TEMPLATE_RULES.map(|(rule, message)| json!(Rule::new(rule).message(message)));
-    rules.expect("the spec has rules").extend(further);
+    let rules = rules.expect("the spec has rules");
+    // The gateway keeps only as much of a schema as the rule needs that refuses it.
+    let about_its_fields = json!(super::gateway::gateway_reaches_validators());
+    rules.retain(|rule| *rule != about_its_fields);
+    rules.extend(TEMPLATE_RULES.map(|(rule, message)| json!(Rule::new(rule).message(message))));
+    *schema.pointer_mut("/properties/gateway").expect("the spec has the field") = json!({
+        "description": "Shards cannot have a gateway. None by default.",
+        "type": "object", "x-kubernetes-preserve-unknown-fields": true,
+    });
     schema
 }
 

@@ -57,6 +57,7 @@ use super::{
 #[x_kube(validation = rules::runs_or_follows_a_chain(), validation = rules::role_stays())]
 #[x_kube(validation = rules::only_members_govern(), validation = rules::names_of_observers_are_free())]
 #[x_kube(validation = rules::observers_have_their_own_key())]
+#[x_kube(validation = super::gateway::names_of_the_gateway_are_free(), validation = super::gateway::gateway_reaches_validators())]
 #[x_kube(validation = rules::volumes_keep_their_class(), validation = rules::volumes_keep_their_access_mode())]
 #[serde(rename_all = "camelCase")]
 pub struct BlockchainClusterSpec {
@@ -77,6 +78,11 @@ pub struct BlockchainClusterSpec {
     /// docs/guides/kubernetes-observers.md. They need protocol 3. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observers: Option<ObserversSpec>,
+
+    /// A gateway, which signs plain JSON for your applications; {} has the defaults. See
+    /// docs/guides/kubernetes.md#run-a-gateway. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<super::LedgerGatewaySpec>,
 
     /// Observers that run elsewhere, and that the validators of this object admit: at most 15. Each can read
     /// the whole ledger. Removing an entry revokes that observer. None by default.

@@ -22,7 +22,7 @@ pub(super) fn cairn_toml(checked: &Checked, validator: &ValidatorSpec) -> String
 }
 
 /// An object as TOML, without its nulls.
-pub(super) fn to_toml_text(mut config: Value) -> String {
+pub(crate) fn to_toml_text(mut config: Value) -> String {
     super::remove_nulls(&mut config);
     match to_toml(&config) {
         Some(toml::Value::Table(table)) => table.to_string(),
@@ -104,7 +104,7 @@ pub(super) fn common_fields(spec: &BlockchainClusterSpec) -> Value {
 }
 
 /// On Linux, `[::]` accepts IPv4 as well.
-fn any_address(port: u16) -> String {
+pub(crate) fn any_address(port: u16) -> String {
     format!("[::]:{port}")
 }
 

@@ -144,7 +144,8 @@ pub(crate) fn scrapers(
     vec![application("prometheus", usual)]
 }
 
-fn application(name: &str, namespaces: LabelSelector) -> NetworkPolicyPeer {
+/// The pods of an application in these namespaces.
+pub(crate) fn application(name: &str, namespaces: LabelSelector) -> NetworkPolicyPeer {
     NetworkPolicyPeer {
         namespace_selector: Some(namespaces),
         ..pods(string_map([(LABEL_NAME, name)]))

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::{
     check::{Checked, PodDefaults},
-    crd::{AntiAffinity, ApiTlsSpec, ProxySpec, ValidatorSpec},
+    crd::{AntiAffinity, ApiTlsSpec, BlockchainClusterSpec, ProxySpec, ValidatorSpec},
     manifest::short_hash,
     names::{
         ANNOTATION_CONFIG, ANNOTATION_DEFAULT_REQUESTS, ANNOTATION_RESTARTED, CONFIG_KEY,
@@ -86,18 +86,18 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
         signer::add(&mut pod, spec);
     }
     let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
-    customize(checked, base, overrides, name.labels(Some(&validator.name)))
+    customize(spec, base, overrides, name.labels(Some(&validator.name)))
 }
 
 /// The template with the spec's common metadata and the overrides, which cannot change `labels`.
-pub(super) fn customize(
-    checked: &Checked,
+pub(crate) fn customize(
+    spec: &BlockchainClusterSpec,
     base: PodTemplateSpec,
     overrides: Option<&Value>,
     labels: StringMap,
 ) -> Value {
     let mut base = to_json(base);
-    super::add_common_metadata(&checked.spec, &mut base["metadata"]);
+    super::add_common_metadata(spec, &mut base["metadata"]);
     let mut template = overrides::apply(overrides, labels, base);
     super::remove_nulls(&mut template);
     template
@@ -219,22 +219,16 @@ fn container(checked: &Checked, validator: &ValidatorSpec, mounts: Vec<VolumeMou
     let own = validator.image.as_ref();
     let pull_policy = own.and_then(|image| image.pull_policy).or(checked.spec.image.pull_policy);
     let config = format!("{}/{CONFIG_KEY}", mounts::CONFIG);
-    let port = |name: &str, port: u16| ContainerPort {
-        name: Some(name.into()),
-        container_port: port.into(),
-        protocol: Some("TCP".into()),
-        ..default()
-    };
     Container {
         image: Some(checked.image_of(validator)),
         image_pull_policy: Some(variant_name(pull_policy.unwrap_or_default())),
         command: Some(strings(&["cairn", "node", "--config", &config])),
         env: checked.spec.proxy.as_ref().map(proxy_variables),
         ports: Some(vec![
-            port("api", PORT_API),
-            port("events", PORT_EVENTS),
-            port("admin", PORT_ADMIN),
-            port("mesh", PORT_MESH),
+            container_port("api", PORT_API),
+            container_port("events", PORT_EVENTS),
+            container_port("admin", PORT_ADMIN),
+            container_port("mesh", PORT_MESH),
         ]),
         resources: validator.resources.as_ref().or(checked.spec.resources.as_ref()).cloned(),
         // An hour, for a validator that has to read a long log and rebuild its indexes. A process
@@ -249,7 +243,17 @@ fn container(checked: &Checked, validator: &ValidatorSpec, mounts: Vec<VolumeMou
     }
 }
 
-fn probe(path: &str, period_seconds: i32, failure_threshold: i32) -> Probe {
+pub(crate) fn container_port(name: &str, port: u16) -> ContainerPort {
+    ContainerPort {
+        name: Some(name.into()),
+        container_port: port.into(),
+        protocol: Some("TCP".into()),
+        ..default()
+    }
+}
+
+/// Asks the container's port `admin`.
+pub(crate) fn probe(path: &str, period_seconds: i32, failure_threshold: i32) -> Probe {
     let port = IntOrString::String("admin".into());
     Probe {
         http_get: Some(HTTPGetAction { path: Some(path.into()), port, ..default() }),

@@ -110,6 +110,12 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::SinkBehind,            "nothing during the first load; otherwise its target is too slow"),
     (Reason::SinkFailing,           "repair the target or its Secret, or open its port with spec.observers.egressPorts; the sink retries by itself"),
     (Reason::SinkStopped,           "do what the message says, then: kubectl delete pod LEDGER-observers-0"),
+    // The gateway.
+    (Reason::GatewayStarting,       "nothing, unless it stays: kubectl describe pods --selector app.kubernetes.io/name=cairn-gateway"),
+    (Reason::GatewayFailing,        "correct spec.gateway or its Secret, as the message says; pods that work go on serving"),
+    (Reason::GatewayInvalid,        "set the field that the message names: kubectl edit bcc LEDGER"),
+    (Reason::GatewayOfChart,        "upgrade the chart with gateway.enabled=false, or remove spec.gateway"),
+    (Reason::FingerprintChanged,    "restore the gateway's Secret from your copy, or put secretName and fingerprint back"),
     // Links and shards.
     (Reason::Linking,               "nothing, unless it stays: both ledgers need a quorum, and other organisations the same link"),
     (Reason::LinkFailing,           "bring the other ledger back, or correct its URL, API key or certificate authority in spec.links"),

@@ -26,7 +26,7 @@ use crate::{
     crd::{BlockchainCluster, COMPONENT_FIELDS, ComponentState},
     manifest::{KindNames, annotated},
     metrics::Metrics,
-    names::{ClusterName, LABEL_CLUSTER, LABEL_COMPONENT_OF},
+    names::{ClusterName, LABEL_CLUSTER, LABEL_COMPONENT_OF, selector_text},
     observe::cache::Cache,
 };
 
@@ -158,6 +158,13 @@ impl ComponentPass<'_> {
                 // An earlier chart of the operator lacks a permission. A write of that kind then says so.
                 Err(kube::Error::Api(answer)) if answer.code == 403 && !is_released_kind(kind) => {}
                 Err(error) => return Err(error),
+            }
+        }
+        if gateway::is_wanted(cluster) {
+            let shared = selector_text(&gateway::shared_labels(self.ledger));
+            let of_chart = ListParams::default().labels(&format!("{shared},!{LABEL_COMPONENT_OF}"));
+            for kind in [kinds::SERVICE, kinds::DEPLOYMENT] {
+                observed.objects.extend(self.list(kind, &of_chart).await?);
             }
         }
         for kind in [kinds::CONFIG_MAP, kinds::CLAIM, kinds::POD] {

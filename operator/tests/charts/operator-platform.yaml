@@ -102,7 +102,7 @@ rules:
   # The gateway, and the account of the Job that makes a ledger's Secrets.
   - apiGroups: [apps]
     resources: [deployments]
-    verbs: [list]
+    verbs: [list, create, patch, delete]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [rolebindings]
     verbs: [list]

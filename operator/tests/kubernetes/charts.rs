@@ -1,7 +1,7 @@
 //! Tests the charts: lint, golden files, invalid values, and validation of all manifests by a real
 //! API server.
 
-mod gateway;
+pub(crate) mod gateway;
 mod members;
 mod monitoring;
 mod platforms;

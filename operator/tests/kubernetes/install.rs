@@ -95,6 +95,7 @@ async fn the_first_steps_of_the_guide_work() {
         crate::backups::exercise(&client, "default", "demo"),
         crate::shards::exercise(&objects)
     );
+    crate::gateway::exercise(servers, "default").await;
     compare_rights(servers);
     owners_of_claims_change_with_the_right_to_delete(servers).await;
     drop(operator);

@@ -11,6 +11,7 @@ mod charts;
 mod crashes;
 mod environment;
 mod faults;
+mod gateway;
 mod idle;
 mod install;
 mod kubelet;

@@ -58,7 +58,7 @@ pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
     }
     history::add(observers.retention.as_ref(), &mut metadata, &mut pod);
     let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
-    pod::customize(checked, base, overrides, name.observer_labels())
+    pod::customize(spec, base, overrides, name.observer_labels())
 }
 
 /// Turns the container of a validator into the container of an observer.

@@ -4,7 +4,7 @@ use super::{has_wording, render};
 use crate::servers::shared;
 
 /// The values that a gateway needs.
-pub(super) const LEAST: &str = "--set=gateway.enabled=true,gateway.secretName=secret,gateway.fingerprint=0123456789abcdef,\
+pub(crate) const LEAST: &str = "--set=gateway.enabled=true,gateway.secretName=secret,gateway.fingerprint=0123456789abcdef,\
     gateway.keysSecretName=keys,gateway.grants[0].key=shop,gateway.grants[0].accounts={*},gateway.grants[0].actions={*}";
 
 pub(super) const EVERY_OPTION: &str =

@@ -1,0 +1,57 @@
+//! Writes `gateway.toml`, and finds the URL at which the gateway reaches the validators.
+
+use serde_json::{Value, json};
+
+use crate::{
+    crd::{BlockchainClusterSpec, LedgerGatewaySpec},
+    names::{ClusterName, PORT_API, PORT_GATEWAY, PORT_GATEWAY_ADMIN},
+    objects::{any_address, merge, to_toml_text},
+};
+
+/// Where the ConfigMap is mounted. A Secret is at this path with a suffix, such as `-keys`.
+pub(super) const FOLDER: &str = "/etc/cairn-gateway";
+
+/// The text of the file: the user's fields, and over them those that the operator sets.
+pub(super) fn gateway_toml(gateway: &LedgerGatewaySpec, fingerprint: &str) -> String {
+    let mut config =
+        json!({ "listen": any_address(PORT_GATEWAY), "admin": any_address(PORT_GATEWAY_ADMIN) });
+    merge(&mut config, gateway.config.as_ref().unwrap_or(&json!({})));
+    let mut fixed = json!({
+        "secret_file": format!("{FOLDER}-secret/gateway.secret"),
+        "fingerprint": fingerprint,
+        "grants": grants(gateway),
+        "api": { "keys": { "file": format!("{FOLDER}-keys/api-keys.toml") } },
+    });
+    if gateway.tls_secret_name.is_some() {
+        fixed["api"]["tls"] = json!({
+            "certificates": format!("{FOLDER}-tls/tls.crt"),
+            "key": format!("{FOLDER}-tls/tls.key"),
+        });
+    }
+    merge(&mut config, &fixed);
+    to_toml_text(config)
+}
+
+fn grants(gateway: &LedgerGatewaySpec) -> Value {
+    if gateway.grants.is_empty() {
+        return json!([{ "key": "admin", "accounts": ["*"], "actions": ["*"] }]);
+    }
+    json!(gateway.grants)
+}
+
+/// The URL of the ledger's Service. `None` if the validators' certificate has none of the Service's names.
+pub(super) fn service_url(name: &ClusterName, spec: &BlockchainClusterSpec) -> Option<String> {
+    let short = format!("{}.{}", name.api(), name.namespace);
+    let Some(tls) = &spec.api.tls else { return Some(format!("http://{short}.svc:{PORT_API}")) };
+    let hosts = [format!("{short}.svc"), format!("{short}.svc.cluster.local"), short, name.api()];
+    let host =
+        hosts.iter().find(|host| tls.dns_names.is_empty() || tls.dns_names.contains(host))?;
+    Some(format!("https://{host}:{PORT_API}"))
+}
+
+/// Whether the validators accept a transaction without credentials.
+pub(super) fn anybody_may_write(spec: &BlockchainClusterSpec) -> bool {
+    let access = &spec.config.as_ref().unwrap_or(&Value::Null)["api"];
+    let is_open = spec.api.keys_secret.is_none() && access["oidc"].is_null();
+    is_open || access["anonymous"].as_array().is_some_and(|roles| roles.contains(&json!("write")))
+}

@@ -1,0 +1,155 @@
+//! The Deployment of the gateway. Its pods are as restricted as a validator's.
+
+use k8s_openapi::{
+    api::{
+        apps::v1::{Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment},
+        core::v1::{
+            ConfigMap, Container, EnvVar, EnvVarSource, Lifecycle, LifecycleHandler, PodSpec,
+            PodTemplateSpec, ResourceRequirements, SecretKeySelector, SleepAction,
+            TopologySpreadConstraint, Volume, VolumeMount,
+        },
+    },
+    apimachinery::pkg::{
+        api::resource::Quantity, apis::meta::v1::ObjectMeta, util::intstr::IntOrString,
+    },
+};
+use serde_json::Value;
+
+use super::{ANNOTATION_FINGERPRINT, Gateway, config::FOLDER};
+use crate::{
+    manifest::hash,
+    names::{ANNOTATION_CONFIG, PORT_GATEWAY, PORT_GATEWAY_ADMIN},
+    objects::{
+        container_port, customize,
+        parts::{
+            config_map_volume, default, only_key, read_only_mount, references, secret_volume,
+            selector, string_map, strings, to_json, unless_empty, variable, variant_name,
+            with_annotations, with_labels,
+        },
+        pod_security, probe, restricted_container,
+    },
+};
+
+/// The pod serves until Kubernetes has taken it out of the Service.
+const PAUSE_SECONDS: i64 = 5;
+/// That pause, and 40 s for the payments in progress.
+const GRACE_SECONDS: i64 = 60;
+
+pub(super) fn deployment(gateway: &Gateway<'_>, files: &ConfigMap) -> Value {
+    // A pod with a wrong secret never becomes ready, and so replaces none that works.
+    let rolling_update = Some(RollingUpdateDeployment {
+        max_surge: Some(IntOrString::Int(1)),
+        max_unavailable: Some(IntOrString::Int(0)),
+    });
+    let spec = DeploymentSpec {
+        replicas: Some(gateway.replicas().into()),
+        selector: selector(gateway.own_selector()),
+        strategy: Some(DeploymentStrategy { rolling_update, ..default() }),
+        ..default()
+    };
+    let metadata = with_annotations(&string_map([(ANNOTATION_FINGERPRINT, gateway.fingerprint)]));
+    let mut deployment = to_json(Deployment { metadata, spec: Some(spec), ..default() });
+    deployment["spec"]["template"] = template(gateway, files);
+    deployment
+}
+
+fn template(gateway: &Gateway<'_>, files: &ConfigMap) -> Value {
+    let Gateway { spec, ledger, observed, .. } = gateway;
+    // The gateway reads these files only when it starts.
+    let config = hash(&to_json(files));
+    let annotations = Some(string_map([(ANNOTATION_CONFIG, &config)]));
+    let metadata = ObjectMeta { annotations, ..with_labels(gateway.own_selector()) };
+    let (mounts, volumes) = volumes(gateway).into_iter().unzip();
+    let spread = TopologySpreadConstraint {
+        max_skew: 1,
+        topology_key: "kubernetes.io/hostname".into(),
+        when_unsatisfiable: "ScheduleAnyway".into(),
+        label_selector: Some(selector(gateway.own_selector())),
+        match_label_keys: Some(strings(&["pod-template-hash"])),
+        ..default()
+    };
+    let pod = PodSpec {
+        automount_service_account_token: Some(false),
+        enable_service_links: Some(false),
+        termination_grace_period_seconds: Some(GRACE_SECONDS),
+        security_context: Some(pod_security(&observed.pod_defaults)),
+        image_pull_secrets: unless_empty(&references(observed.pull_secrets())),
+        node_selector: unless_empty(&spec.node_selector),
+        tolerations: unless_empty(&spec.tolerations),
+        topology_spread_constraints: Some(vec![spread]),
+        containers: vec![container(gateway, mounts)],
+        volumes: Some(volumes),
+        ..default()
+    };
+    let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
+    customize(ledger, base, spec.pod_overrides.as_ref(), gateway.own_selector())
+}
+
+fn container(gateway: &Gateway<'_>, mounts: Vec<VolumeMount>) -> Container {
+    let config = format!("{FOLDER}/gateway.toml");
+    let sleep = Some(SleepAction { seconds: PAUSE_SECONDS });
+    let pre_stop = Some(LifecycleHandler { sleep, ..default() });
+    Container {
+        image: Some(gateway.image.clone()),
+        image_pull_policy: Some(variant_name(gateway.ledger.image.pull_policy.unwrap_or_default())),
+        command: Some(strings(&["cairn", "gateway", "--config", &config])),
+        env: Some(variables(gateway)),
+        ports: Some(vec![
+            container_port("api", PORT_GATEWAY),
+            container_port("admin", PORT_GATEWAY_ADMIN),
+        ]),
+        readiness_probe: Some(probe("/readyz", 2, 3)),
+        liveness_probe: Some(probe("/livez", 10, 6)),
+        lifecycle: Some(Lifecycle { pre_stop, ..default() }),
+        resources: Some(gateway.spec.resources.clone().unwrap_or_else(default_resources)),
+        ..restricted_container("gateway", mounts)
+    }
+}
+
+fn default_resources() -> ResourceRequirements {
+    let amount = |name: &str, amount: &str| (name.to_owned(), Quantity(amount.into()));
+    ResourceRequirements {
+        requests: Some([amount("cpu", "50m"), amount("memory", "128Mi")].into()),
+        limits: Some([amount("memory", "512Mi")].into()),
+        ..default()
+    }
+}
+
+fn variables(gateway: &Gateway<'_>) -> Vec<EnvVar> {
+    let access = &gateway.spec.ledger;
+    let mut variables =
+        vec![variable("CAIRN_LOG_FORMAT", "json"), variable("CAIRN_URL", &gateway.ledger_url)];
+    if access.ca_secret.is_some() {
+        variables.push(variable("CAIRN_CA", &format!("{FOLDER}-ca/ca.crt")));
+    } else if gateway.ca_bundle().is_some() {
+        variables.push(variable("CAIRN_CA", &format!("{FOLDER}/ca.crt")));
+    }
+    if let Some(secret) = access.api_key_secret.clone() {
+        let key = SecretKeySelector { name: secret.name, key: secret.key, ..default() };
+        let value_from = Some(EnvVarSource { secret_key_ref: Some(key), ..default() });
+        variables.push(EnvVar { name: "CAIRN_API_KEY".into(), value_from, ..default() });
+    }
+    variables
+}
+
+fn volumes(gateway: &Gateway<'_>) -> Vec<(VolumeMount, Volume)> {
+    let Gateway { spec, name, .. } = gateway;
+    let secret = spec.secret_name.clone().unwrap_or_else(|| name.gateway_secret());
+    let keys = match &spec.keys_secret_name {
+        Some(keys) => secret_volume("keys", keys, None),
+        // The Job's Secret also has the first credential itself.
+        None => {
+            secret_volume("keys", &name.gateway_keys(), only_key("api-keys.toml", "api-keys.toml"))
+        }
+    };
+    let tls = spec.tls_secret_name.as_ref().map(|tls| secret_volume("tls", tls, None));
+    // Only this file: the Secret may also have the validators' private key.
+    let ca = spec.ledger.ca_secret.as_ref();
+    let ca = ca.map(|ca| secret_volume("ca", &ca.name, only_key(&ca.key, "ca.crt")));
+    let secrets = [secret_volume("secret", &secret, None), keys].into_iter().chain(tls).chain(ca);
+    let mounted = secrets.map(|volume| {
+        (read_only_mount(&volume.name, &format!("{FOLDER}-{}", volume.name)), volume)
+    });
+    let config = config_map_volume("config", &name.gateway_server(), None);
+    [(read_only_mount("config", FOLDER), config)].into_iter().chain(mounted).collect()
+}
