@@ -9,6 +9,7 @@ spec:
   monitoring:
     podMonitor: true
     rules: true
+    dashboards: true
     labels: {release: prometheus} # kube-prometheus-stack selects by the name of its Helm release
   networkPolicy:
     metricsFrom:

@@ -83,48 +83,65 @@ groups:
       summary: "The Cairn operator in {{ $labels.namespace }} cannot watch {{ $labels.kind }}"
       description: "{{ $value | humanize }} attempts failed within 15 minutes: the API server is down, or denies it. The operator detects changes late or not at all."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnOperatorWatchFailures.md"
+- name: cairn.ledgers
+  rules:
   - alert: CairnClusterDegraded
     expr: |-
-      max by (namespace, reason) (cairn_operator_clusters{
-        reason!~"Ready|Founding|Restoring|Starting|Updating|Suspended|Suspending|Paused|AwaitingApproval|AwaitingTurn|AwaitingDeletion|ElectionMissing"
-      }) > 0
+      max by (namespace, cairndb_io_cluster, reason) (label_replace(label_replace(
+        cairn_operator_ledger_condition{type="Ready", reason!~"Ready|Founding|Restoring|Starting|Updating|Suspended|Suspending|Paused|AwaitingApproval|AwaitingTurn|AwaitingDeletion|ElectionMissing"},
+        "namespace", "$1", "ledger_namespace", "(.+)"), "cairndb_io_cluster", "$1", "ledger", "(.+)")) > 0
     for: 15m
     labels:
       severity: warning
     annotations:
-      summary: "{{ $value }} BlockchainClusters are not ready: {{ $labels.reason }}"
-      description: "Reported by the operator in {{ $labels.namespace }} as the reason of their condition Ready. kubectl get bcc --all-namespaces lists them, kubectl describe bcc has the message."
+      summary: "{{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is not ready: {{ $labels.reason }}"
+      description: "This is the reason of its condition Ready. kubectl cairn status --namespace {{ $labels.namespace }} {{ $labels.cairndb_io_cluster }} has the message and the next step."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnClusterDegraded.md"
+  - alert: CairnNotRestorable
+    expr: |-
+      max by (namespace, cairndb_io_cluster, message) (label_replace(label_replace(
+        cairn_operator_ledger_not_restorable,
+        "namespace", "$1", "ledger_namespace", "(.+)"), "cairndb_io_cluster", "$1", "ledger", "(.+)")) > 0
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is not restorable"
+      description: "Its condition Restorable says: {{ $labels.message }}."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnNotRestorable.md"
   - alert: CairnBackupStale
     expr: |-
-      max by (namespace, reason) (cairn_operator_backup_schedules{
-        reason!~"Current|Scheduled|Suspended|Unverified"
-      }) > 0
+      max by (namespace, cairndb_io_cluster, reason) (label_replace(label_replace(
+        cairn_operator_ledger_backup_schedules{reason!~"Current|Scheduled|Suspended|Unverified|NotRestorable"},
+        "namespace", "$1", "ledger_namespace", "(.+)"), "cairndb_io_cluster", "$1", "ledger", "(.+)")) > 0
     for: 15m
     labels:
       severity: warning
     annotations:
-      summary: "{{ $value }} BlockchainClusters have no current backup: {{ $labels.reason }}"
-      description: "Reported by the operator in {{ $labels.namespace }}. If all volumes of such a ledger are lost, its newest blocks are lost. kubectl get ledgerbackupschedules --all-namespaces lists them."
+      summary: "{{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has no current backup: {{ $labels.reason }}"
+      description: "If all its volumes are lost, its newest blocks are lost. kubectl get ledgerbackupschedules --namespace {{ $labels.namespace }} --output wide has the cause."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnBackupStale.md"
   - alert: CairnBackupUnverified
     expr: |-
-      max by (namespace) (cairn_operator_backup_schedules{reason="Unverified"}) > 0
+      max by (namespace, cairndb_io_cluster) (label_replace(label_replace(
+        cairn_operator_ledger_backup_schedules{reason="Unverified"},
+        "namespace", "$1", "ledger_namespace", "(.+)"), "cairndb_io_cluster", "$1", "ledger", "(.+)")) > 0
     for: 15m
     labels:
       severity: warning
     annotations:
-      summary: "The backups of {{ $value }} BlockchainClusters are not proven to restore"
-      description: "Reported by the operator in {{ $labels.namespace }}: the last verification failed, or there never was one. kubectl get ledgerbackupschedules --all-namespaces lists them."
+      summary: "The backups of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} are not proven to restore"
+      description: "The last verification failed, or there never was one. kubectl get ledgerbackupschedules --namespace {{ $labels.namespace }} --output wide has the cause."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnBackupUnverified.md"
   - alert: CairnRestoreRehearsalFailed
     expr: |-
-      sum by (namespace) (max by (namespace, reason) (cairn_operator_restore_rehearsals{
-        reason!~"Restored|Scheduled|Suspended|Pending|Starting|Running"})) > 0
+      max by (namespace, cairndb_io_cluster) (label_replace(label_replace(
+        cairn_operator_ledger_restore_rehearsals{reason!~"Restored|Scheduled|Suspended|Pending|Starting|Running"},
+        "namespace", "$1", "ledger_namespace", "(.+)"), "cairndb_io_cluster", "$1", "ledger", "(.+)")) > 0
     for: 15m
     labels:
       severity: warning
     annotations:
-      summary: "The restore rehearsals of {{ $value }} BlockchainClusters have failed or are overdue"
-      description: "Reported by the operator in {{ $labels.namespace }}: a real restore may fail, too. kubectl get ledgerrestorerehearsals --all-namespaces lists them."
+      summary: "A restore rehearsal of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has failed or is overdue"
+      description: "A real restore may fail, too. kubectl get ledgerrestorerehearsals --namespace {{ $labels.namespace }} --output wide has the cause."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnRestoreRehearsalFailed.md"

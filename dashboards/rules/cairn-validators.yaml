@@ -439,6 +439,38 @@ groups:
       summary: "{{ $value | humanizePercentage }} of the calls to TiKV by {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fail"
       description: "The validator retries them, which slows commits and reads. TiKV or the network to it has a problem."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvErrors.md"
+- name: cairn.tikv
+  rules:
+  - alert: CairnTikvStoreFilling
+    expr: |-
+      min by (namespace, cairndb_io_cluster, store) (cairn_tikv_store_available_bytes / cairn_tikv_store_capacity_bytes) < 0.3
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The TiKV store {{ $labels.store }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is filling up"
+      description: "{{ $value | humanizePercentage }} of its volume is free. When the stores are full, the ledger takes no writes."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvStoreFilling.md"
+  - alert: CairnTikvStoreDown
+    expr: |-
+      max by (namespace, cairndb_io_cluster, store) (cairn_tikv_store_up) == 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The TiKV store {{ $labels.store }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is down"
+      description: "PD gets no heartbeat from it. If a second store fails, the ledger may stop."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvStoreDown.md"
+  - alert: CairnTikvPdDown
+    expr: |-
+      max by (namespace, cairndb_io_cluster, member) (cairn_tikv_pd_up) == 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "The PD member {{ $labels.member }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} is down"
+      description: "TiKV works only while more than half of the members of PD do."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvPdDown.md"
 - name: cairn.retention
   rules:
   - alert: CairnPruningHeldBack

@@ -4,13 +4,15 @@
 //! BlockchainCluster, the unit tests for `promtool`, and the table in docs/reference/alerts.md.
 //!
 //! This file has the model of a rule. `chain`, `order`, `validators`, `volumes`, `store`, `service`, `observers`,
-//! `retention`, `sinks`, `gateways`, `links` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
+//! `retention`, `sinks`, `gateways`, `links`, `managed_tikv`, `ledgers` and `operator` have the rules, `healthy` has series of healthy federations for which no alert may fire,
 //! `write` writes the rule files, and `promtool` the unit tests.
 
 mod chain;
 mod gateways;
 mod healthy;
+mod ledgers;
 mod links;
+mod managed_tikv;
 mod observers;
 mod operator;
 mod order;
@@ -199,12 +201,22 @@ impl Scope<'_> {
         };
         let more = if selector.is_empty() { String::new() } else { format!("{selector},") };
         let alone = if selector.is_empty() { String::new() } else { format!("{{{selector}}}") };
-        dedent(template)
+        with_ledger_labels(dedent(template))
             .replace("{SCOPE, ", &format!("{{{more}"))
             .replace("{SCOPE}", &alone)
             .replace("VALIDATOR", "namespace, cairndb_io_cluster, cairndb_io_validator")
             .replace("CLUSTER", "namespace, cairndb_io_cluster")
     }
+}
+
+/// Expands `OF_LEDGER(series)`, which gives a series of the operator the labels that those of the ledger's validators
+/// have. Its own `namespace` is that of the operator.
+fn with_ledger_labels(expression: String) -> String {
+    let Some((before, rest)) = expression.split_once("OF_LEDGER(") else { return expression };
+    let (series, after) = rest.split_once(')').unwrap_or((rest, ""));
+    format!(
+        "{before}label_replace(label_replace(\n  {series},\n  \"namespace\", \"$1\", \"ledger_namespace\", \"(.+)\"), \"cairndb_io_cluster\", \"$1\", \"ledger\", \"(.+)\"){after}"
+    )
 }
 
 /// Removes the common indentation.
@@ -225,6 +237,7 @@ pub fn validators() -> Vec<Group> {
         Group { recordings: validators::recordings(), ..group("validators", validators::ALERTS) },
         group("volumes", volumes::ALERTS),
         group("store", store::ALERTS),
+        group("tikv", managed_tikv::ALERTS),
         group("retention", retention::ALERTS),
         Group { recordings: service::recordings(), ..group("service", service::ALERTS) },
         group("observers", observers::ALERTS),
@@ -237,7 +250,8 @@ pub fn validators() -> Vec<Group> {
 /// The rules for the operator.
 #[must_use]
 pub fn operator() -> Vec<Group> {
-    vec![Group { name: "operator", recordings: vec![], alerts: operator::ALERTS }]
+    let group = |name, alerts| Group { name, recordings: vec![], alerts };
+    vec![group("operator", operator::ALERTS), group("ledgers", ledgers::ALERTS)]
 }
 
 /// All alerts.

@@ -4,9 +4,13 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use cairn_metrics::{Described, document};
 
-fn lists() -> (Vec<Described>, Vec<Described>) {
-    let validator = cairn_telemetry::metrics::Metrics::new().described().to_vec();
-    (validator, cairn_operator::metrics::Metrics::new().described().to_vec())
+/// The metrics of a validator, of the operator, and of the sidecar of a PD.
+fn lists() -> [Vec<Described>; 3] {
+    [
+        cairn_telemetry::metrics::Metrics::new().described().to_vec(),
+        cairn_operator::metrics::Metrics::new().described().to_vec(),
+        cairn_operator::metrics::TikvMetrics::new().described().to_vec(),
+    ]
 }
 
 fn root() -> PathBuf {
@@ -14,8 +18,10 @@ fn root() -> PathBuf {
 }
 
 fn text() -> String {
-    let (validator, mut operator) = lists();
-    operator.retain(|metric| !metric.name.starts_with("process_"));
+    let [validator, mut operator, mut tikv] = lists();
+    for list in [&mut operator, &mut tikv] {
+        list.retain(|metric| !metric.name.starts_with("process_"));
+    }
     let most: usize = validator.iter().map(Described::series_max).sum();
     format!(
         "# Metrics\n\n\
@@ -32,9 +38,13 @@ fn text() -> String {
          {}\n\
          ## Operator\n\n\
          `GET /metrics` on its port 8080. It also has the `process_` metrics of a validator.\n\n\
+         {}\n\
+         ## Managed TiKV\n\n\
+         `GET /metrics` on port 9988 of each PD's pod.\n\n\
          {}",
         document(&validator),
-        document(&operator)
+        document(&operator),
+        document(&tikv)
     )
 }
 
@@ -55,8 +65,8 @@ fn named(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn documents_name_existing_metrics() {
-    let (validator, operator) = lists();
-    let all = || validator.iter().chain(&operator);
+    let lists = lists();
+    let all = || lists.iter().flatten();
     let mut known: BTreeSet<String> = all().flat_map(Described::series_names).collect();
     known.extend(all().map(|metric| metric.name.to_owned()));
     let docs = [

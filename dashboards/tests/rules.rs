@@ -56,7 +56,9 @@ fn between(text: &str, marker: &str, new: &str) -> String {
 fn known() -> BTreeSet<String> {
     let validator = cairn_telemetry::metrics::Metrics::new();
     let operator = cairn_operator::metrics::Metrics::new();
-    let described = validator.described().iter().chain(operator.described());
+    let tikv = cairn_operator::metrics::TikvMetrics::new();
+    let described =
+        validator.described().iter().chain(operator.described()).chain(tikv.described());
     described.flat_map(cairn_metrics::Described::series_names).chain(["up".to_owned()]).collect()
 }
 

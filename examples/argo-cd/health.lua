@@ -23,6 +23,9 @@ elseif is("Suspended", "True") then
   return health("Suspended", "Suspended")
 elseif progress == "Suspended" then
   return health("Suspended", "Ready")
+elseif is("Degraded", "True") and (conditions.Available or conditions.Degraded).reason == "NoQuorum"
+    and progress ~= "Restoring" then
+  return health("Degraded", conditions.Available and "Available" or "Degraded")
 elseif is("Progressing", "True") then
   return health("Progressing", "Ready")
 elseif is("Available", "False") or is("Degraded", "True") or is("StorageHealthy", "False")

@@ -22,12 +22,13 @@ use crate::{
     crd::{BlockchainCluster, BlockchainClusterStatus},
     manifest::{Kind, KindNames, Manifest, Mutations},
     names::{ClusterName, FIELD_MANAGER, GENESIS_KEY, LABEL_CLUSTER, LABEL_VALIDATOR, MEMBERS_KEY},
+    objects::retention_patch,
     observe::{
         Observed,
         cache::{SyncMark, WatchedKind, WrittenObject},
         watch::{api_resource, as_value},
     },
-    plan::{Plan, PlanStep},
+    plan::PlanStep,
 };
 
 /// The result of carrying out a plan.
@@ -106,14 +107,14 @@ pub(crate) async fn apply(
     client: &Client,
     name: &ClusterName,
     observed: &Observed,
-    plan: &Plan,
+    steps: &[PlanStep],
 ) -> (Applied, Vec<WrittenObject>) {
     let writer = Writer { client, name, observed };
     let mut applied = Applied::default();
     let mut written = vec![];
     let mut failed_steps: Vec<&PlanStep> = vec![];
     let mut unanswered_kinds: Vec<Kind> = vec![];
-    for step in &plan.steps {
+    for step in steps {
         if failed_steps.iter().any(|failed| depends_on(step, failed, observed)) {
             continue;
         }
@@ -200,6 +201,10 @@ impl Writer<'_> {
             PlanStep::Delete { kind, name, uid } => {
                 self.delete(WatchedKind::Owned(*kind), name, uid).await
             }
+            PlanStep::Retain { kind, name, owner } => {
+                let patch = Patch::Strategic(retention_patch(owner));
+                self.patch(WatchedKind::Owned(*kind), name, &patch).await
+            }
             PlanStep::RestartPod { pod, uid, .. } => self.delete(WatchedKind::Pod, pod, uid).await,
             PlanStep::AnnotatePod { pod, annotation, value } => {
                 self.patch_pod(pod, json!({ "annotations": { *annotation: value } })).await
@@ -235,11 +240,7 @@ impl Writer<'_> {
         let parameters = PatchParams::apply(FIELD_MANAGER).force();
         let patch = Patch::Apply(manifest.annotated());
         let answer = api.patch(&manifest.name, &parameters, &patch).await;
-        let mut stored = answer.map_err(|error| classify(&title, error))?;
-        if let Some(patch) = patch_to_disown_genesis(manifest, &stored) {
-            let answer = api.patch(&manifest.name, &PatchParams::default(), &patch).await;
-            stored = answer.map_err(|error| classify(&title, error))?;
-        }
+        let stored = answer.map_err(|error| classify(&title, error))?;
         let written = written_object(watched, &stored);
         if let Some(mutation) = manifest.mutation(&as_value(watched, stored)) {
             let fields = mutation.fields.keys().cloned().collect::<Vec<_>>().join(", ");
@@ -337,13 +338,21 @@ impl Writer<'_> {
         metadata: Value,
     ) -> Result<Option<WrittenObject>, ApplyError> {
         // A merge patch, because server-side apply would create the pod if it was just deleted.
-        let patch = json!({ "metadata": metadata });
+        self.patch(WatchedKind::Pod, pod, &Patch::Merge(json!({ "metadata": metadata }))).await
+    }
+
+    async fn patch(
+        &self,
+        watched: WatchedKind,
+        name: &str,
+        patch: &Patch<Value>,
+    ) -> Result<Option<WrittenObject>, ApplyError> {
         let parameters =
             PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-        match self.api(WatchedKind::Pod).patch(pod, &parameters, &Patch::Merge(patch)).await {
-            Ok(object) => Ok(Some(written_object(WatchedKind::Pod, &object))),
+        match self.api(watched).patch(name, &parameters, patch).await {
+            Ok(object) => Ok(Some(written_object(watched, &object))),
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(None),
-            Err(error) => Err(classify(&format!("Pod {pod}"), error)),
+            Err(error) => Err(classify(&format!("{} {name}", watched.names().kind), error)),
         }
     }
 }
@@ -387,6 +396,7 @@ fn describe_step(step: &PlanStep) -> String {
         }
         PlanStep::CreateGenesis(manifest) => format!("create {}", manifest.name),
         PlanStep::Delete { kind, name, .. } => format!("delete {} {name}", kind.names().kind),
+        PlanStep::Retain { kind, name, .. } => format!("retain {} {name}", kind.names().kind),
         PlanStep::RestartPod { pod, .. } => format!("restart {pod}"),
         PlanStep::AnnotatePod { pod, .. } => format!("annotate {pod}"),
         PlanStep::LabelPod { pod, value, .. } => format!("label {pod} as {value}"),
@@ -418,20 +428,6 @@ fn name_conflict(object: String, existing: &DynamicObject) -> ApplyError {
         (None, None) => "does not belong to this cluster".into(),
     };
     ApplyError::NameConflict { object, owner }
-}
-
-/// The patch that removes the cluster from the owners of a genesis that is to outlive it. Applying does
-/// not remove that owner, because the genesis was created with it and not applied.
-fn patch_to_disown_genesis(manifest: &Manifest, stored: &DynamicObject) -> Option<Patch<Value>> {
-    let is_retained_genesis = manifest.value["data"][GENESIS_KEY].is_string()
-        && manifest.value["metadata"]["ownerReferences"].is_null();
-    let owners = stored.metadata.owner_references.iter().flatten();
-    let (clusters, others): (Vec<_>, Vec<_>) =
-        owners.partition(|owner| owner.kind == "BlockchainCluster");
-    if !is_retained_genesis || clusters.is_empty() {
-        return None;
-    }
-    Some(Patch::Merge(json!({ "metadata": { "ownerReferences": others } })))
 }
 
 /// The owner that controls an object.

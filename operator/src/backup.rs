@@ -24,6 +24,7 @@ use serde_json::Value;
 pub(crate) use deletion::{has_finalizer, remove_finalizer, set_finalizer};
 pub use plan::{BackupWrite, Change, plan};
 pub use rehearsal::rehearsal_status;
+pub(crate) use status::why_not_restorable;
 pub use status::{backup_status, schedule_status};
 
 use crate::{

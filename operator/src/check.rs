@@ -56,6 +56,7 @@ pub use observers::ExistingObservers;
 pub(crate) use observers::observer_key;
 pub use order::{Backend, OrderChange};
 pub use store::StoreChange;
+pub(crate) use volumes::size_to_request;
 
 use genesis::GenesisState;
 

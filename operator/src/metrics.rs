@@ -1,5 +1,5 @@
-//! Every metric of the operator. Names begin with `cairn_operator_` and end with their unit. No
-//! label contains names that users choose.
+//! Every metric of the operator. Names begin with `cairn_operator_` and end with their unit. Only those
+//! that begin with `cairn_operator_ledger_` have labels with names that users choose.
 
 pub use cairn_metrics::{Described, Format};
 use cairn_metrics::{Label, Values};
@@ -19,6 +19,14 @@ const CODE: Label = ("code", Values::UpTo(8, "HTTP status, or `none` without an 
 const REASON: Label = ("reason", Values::UpTo(32, "reason of the condition Ready"));
 const CONDITION: Label =
     ("type", Values::UpTo(21, "type of a condition, see docs/guides/kubernetes.md"));
+const STATUS: Label = ("status", Values::Of(&["True", "False", "Unknown"]));
+const ANY_REASON: Label = ("reason", Values::UpTo(1, "its reason"));
+const MESSAGE: Label = ("message", Values::UpTo(1, "cause and remedy"));
+/// Prometheus would rename a label `namespace`, which the operator's own target has. The rules of alerts turn these
+/// two into `namespace` and `cairndb_io_cluster`.
+const NAMESPACE: Label =
+    ("ledger_namespace", Values::UpTo(500, "namespace of the BlockchainCluster"));
+const LEDGER: Label = ("ledger", Values::UpTo(500, "its name"));
 
 cairn_metrics::metrics! {
     /// All metrics of the operator.
@@ -48,6 +56,16 @@ cairn_metrics::metrics! {
     backup_schedules: Gauges = gauges("cairn_operator_backup_schedules", "schedules", &[REASON]);
     /// LedgerRestoreRehearsals by the reason of their condition Ready. Only the leader reports them.
     restore_rehearsals: Gauges = gauges("cairn_operator_restore_rehearsals", "rehearsals", &[REASON]);
+    /// Always 1, for each condition of each ledger.
+    ledger_conditions: Gauges = gauges("cairn_operator_ledger_condition", "boolean", &[NAMESPACE, LEDGER, CONDITION, STATUS, ANY_REASON]);
+    /// Always 1, for each ledger whose condition Restorable is false.
+    ledger_not_restorable: Gauges = gauges("cairn_operator_ledger_not_restorable", "boolean", &[NAMESPACE, LEDGER, MESSAGE]);
+    /// Unix time at which the last LedgerBackup of a ledger completed. Only the leader reports it.
+    ledger_last_backup: Gauges = gauges("cairn_operator_ledger_last_backup_timestamp_seconds", "seconds", &[NAMESPACE, LEDGER]);
+    /// The LedgerBackupSchedules of a ledger. Only the leader reports them.
+    ledger_backup_schedules: Gauges = gauges("cairn_operator_ledger_backup_schedules", "schedules", &[NAMESPACE, LEDGER, REASON]);
+    /// The LedgerRestoreRehearsals of a ledger. Only the leader reports them.
+    ledger_restore_rehearsals: Gauges = gauges("cairn_operator_ledger_restore_rehearsals", "rehearsals", &[NAMESPACE, LEDGER, REASON]);
     /// BlockchainClusters that cannot be read: the CRD accepted something that this version does not support.
     undecodable: Gauge = gauge("cairn_operator_clusters_undecodable", "clusters");
     /// 1 when the CRD is not installed, else 0.
@@ -60,6 +78,23 @@ cairn_metrics::metrics! {
     probes: Histogram = histogram("cairn_operator_probe_seconds", "seconds", PASS_SECONDS);
 }
 
+const STORE: Label = ("store", Values::UpTo(64, "pod of the store"));
+const MEMBER: Label = ("member", Values::UpTo(7, "pod of the PD"));
+
+cairn_metrics::metrics! {
+    /// What the sidecar of a PD reports of a managed TiKV.
+    TikvMetrics, "cairn_tikv_sidecar_build_info"
+
+    /// Size of a store's volume.
+    store_capacity: Gauges = gauges("cairn_tikv_store_capacity_bytes", "bytes", &[STORE]);
+    /// Free space on a store's volume.
+    store_available: Gauges = gauges("cairn_tikv_store_available_bytes", "bytes", &[STORE]);
+    /// 1 when PD gets the heartbeats of a store, else 0.
+    store_up: Gauges = gauges("cairn_tikv_store_up", "boolean", &[STORE]);
+    /// 1 when a member of PD is healthy, else 0.
+    pd_up: Gauges = gauges("cairn_tikv_pd_up", "boolean", &[MEMBER]);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -67,5 +102,6 @@ mod tests {
     #[test]
     fn the_metrics_follow_the_conventions() {
         cairn_metrics::assert_sound(Metrics::new().described(), "cairn_operator_");
+        cairn_metrics::assert_sound(TikvMetrics::new().described(), "cairn_tikv_");
     }
 }

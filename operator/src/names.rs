@@ -222,6 +222,12 @@ impl ClusterName {
         format!("{}-connection-for-clients", self.name)
     }
 
+    /// The ConfigMap with the ledger's dashboard. No validator has so long a name.
+    #[must_use]
+    pub fn dashboard(&self) -> String {
+        format!("{}-dashboard-for-grafana", self.name)
+    }
+
     /// The Service at which other organisations reach a validator.
     #[must_use]
     pub fn mesh_service(&self, validator: &str) -> String {

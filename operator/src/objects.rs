@@ -30,7 +30,7 @@ mod signer;
 mod validator;
 
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(crate) use config::{DATA_DIRECTORY, any_address, member_key_path, to_toml_text};
 pub(crate) use connection::client_url;
@@ -143,6 +143,21 @@ fn owned_manifest(
     manifest(checked, kind, name, validator, body)
 }
 
+/// Argo CD takes an object without an owner for its own if `app.kubernetes.io/instance` is the name of an
+/// application, and prunes it.
+const NOT_PRUNED: [(&str, &str); 2] = [
+    ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"),
+    ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
+];
+
+/// The strategic merge patch that lets an existing object outlive the owner with this uid.
+pub(crate) fn retention_patch(owner: &str) -> Value {
+    json!({ "metadata": {
+        "annotations": string_map(NOT_PRUNED),
+        "ownerReferences": [{ "$patch": "delete", "uid": owner }],
+    } })
+}
+
 /// Makes an object that outlives the cluster, unless its retention is `Delete`.
 fn retained_manifest(
     checked: &Checked,
@@ -153,13 +168,8 @@ fn retained_manifest(
 ) -> Manifest {
     match checked.spec.storage.retention.when_deleted {
         Retention::Retain => {
-            // Argo CD takes an object without an owner for its own if `app.kubernetes.io/instance` is
-            // the name of an application, and prunes it.
             let mut body = to_json(body);
-            body["metadata"]["annotations"] = to_json(string_map([
-                ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"),
-                ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
-            ]));
+            body["metadata"]["annotations"] = to_json(string_map(NOT_PRUNED));
             manifest(checked, kind, name, validator, body)
         }
         Retention::Delete => owned_manifest(checked, kind, name, validator, body),

@@ -16,6 +16,7 @@ mod endpoints;
 mod founding;
 mod guard;
 mod input;
+mod retention;
 mod turns;
 mod update;
 mod validators;
@@ -23,6 +24,8 @@ mod writes;
 
 pub(crate) use changes::{PodRevision, pod_revision};
 use input::PlanInput;
+pub use retention::retention_steps;
+pub(crate) use retention::wrongly_owned;
 use update::UpdatePlan;
 
 use crate::{
@@ -63,6 +66,15 @@ pub enum PlanStep {
         name: String,
         /// Its uid, so that a new object of the same name is not deleted.
         uid: String,
+    },
+    /// Lets a claim or the genesis outlive its cluster, and changes nothing else. See [`retention_steps`].
+    Retain {
+        /// The kind of the object.
+        kind: Kind,
+        /// Its name in the cluster's namespace.
+        name: String,
+        /// The uid of the cluster, which is taken out of its owners.
+        owner: String,
     },
     /// Deletes a validator's pod, so that its StatefulSet creates one from the current template.
     RestartPod {

@@ -4,13 +4,15 @@
 //! the API server; the steps between them are pure functions. A pass does not wait for a pod: it writes what is
 //! due, and a later pass goes on from what it observes then.
 
+use std::sync::Arc;
+
 use crate::{
     apply::ApplyError,
     check::{Checked, Refusal, check},
     crd::BlockchainCluster,
     names::ClusterName,
     observe::Observed,
-    plan::{Plan, audit::audit, plan},
+    plan::{Plan, audit::audit, plan, retention_steps},
     report::{Outcome, report},
     run::{Context, ReconcileError, queue::PassResult},
 };
@@ -26,9 +28,30 @@ pub async fn reconcile(
     if let Some(pass) = context.skip_if_unchanged(name).await {
         return Ok(pass);
     }
-    let Some((mut cluster, mut observed)) = context.observe(name).await? else {
+    let Some((cluster, observed)) = context.observe(name).await? else {
         return Ok(PassResult::Gone);
     };
+    let retention = retention_steps(&cluster, &observed);
+    if retention.is_empty() {
+        return follow_spec(name, context, (cluster, observed)).await;
+    }
+    let Some(error) = context.apply(name, &observed, &retention).await.failed else {
+        return Ok(PassResult::Written);
+    };
+    if !matches!(error, ApplyError::Transient { .. }) {
+        // The status names the objects that still have their owner, and the rest of the spec does not wait for them.
+        let Some(state) = context.observe(name).await? else { return Ok(PassResult::Gone) };
+        follow_spec(name, context, state).await?;
+    }
+    Err(ReconcileError::Apply { error, progress: false })
+}
+
+/// Checks, plans, applies and reports.
+async fn follow_spec(
+    name: &ClusterName,
+    context: &Context,
+    (mut cluster, mut observed): (Arc<BlockchainCluster>, Observed),
+) -> Result<PassResult, ReconcileError> {
     let mut planned = decide(&cluster, &observed);
     if planned.as_ref().is_ok_and(|(_, plan)| plan.is_disruptive()) {
         // The watches may lag, so the decision to stop a validator is made again with objects read
@@ -48,7 +71,7 @@ pub async fn reconcile(
     };
     // A violation is a bug of the operator. It ends the pass before anything is written.
     audit(&plan, &checked, &observed)?;
-    let applied = context.apply(name, &observed, &plan).await;
+    let applied = context.apply(name, &observed, &plan.steps).await;
     let outcome = Outcome::Planned { checked: &checked, plan: &plan, applied: &applied };
     let status = report(&cluster, &observed, &outcome);
     let published = context.publish(name, &cluster, status).await?;

@@ -100,6 +100,7 @@ pub fn report(
         certificates: certificates::expiries(&input),
         conditions: conditions::conditions(&input),
         members,
+        owns_volumes: storage::owns_volumes(&input),
         observed_generation: cluster.metadata.generation,
         // Only a plan updates the following fields.
         chain_id: before.chain_id,

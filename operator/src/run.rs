@@ -5,6 +5,7 @@ mod backups;
 pub mod command;
 mod components;
 mod context;
+mod ledger_series;
 mod namespaces;
 mod polling;
 pub(crate) mod queue;
@@ -25,6 +26,7 @@ use tracing::{Instrument, error, info, info_span, warn};
 use backups::BackupController;
 use context::RetryPolicy;
 pub use context::{Context, ReconcileError};
+use ledger_series::StatusSeries;
 pub use queue::PassResult;
 use queue::Queue;
 
@@ -292,14 +294,17 @@ async fn serve_admin_port(listener: TcpListener, readiness: Arc<Readiness>, metr
 
 /// Updates the gauges of clusters, conditions and the queue.
 async fn update_gauges(watches: Arc<Watches>, queue: Arc<Queue>, metrics: Arc<Metrics>) {
+    let mut series = StatusSeries::default();
     loop {
         tokio::time::sleep(GAUGE_INTERVAL).await;
+        let clusters = watches.cache.clusters();
+        series.replace(&metrics, StatusSeries::new(&clusters));
         let (due, oldest) = queue.load();
         metrics.queue_depth.set(i64::try_from(due).unwrap_or(i64::MAX));
         metrics.pass_age.set(oldest.as_secs_f64());
         metrics.clusters.reset();
         metrics.conditions.reset();
-        for cluster in watches.cache.clusters() {
+        for cluster in clusters {
             for condition in cluster.conditions() {
                 if ConditionStatus::parse(&condition.status).is_true() {
                     metrics.conditions.with_label_values(&[&condition.type_]).inc();

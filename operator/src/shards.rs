@@ -5,6 +5,7 @@
 //! links are open in both directions. No plan deletes a shard, or gives it another chain.
 
 mod list;
+mod retention;
 mod status;
 mod template;
 
@@ -15,6 +16,7 @@ use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 
 pub use list::{ShardEntry, ShardList};
+pub use retention::{RetentionWrite, retention_writes};
 pub use status::status;
 use template::ShardSpec;
 

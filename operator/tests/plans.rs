@@ -16,6 +16,9 @@ mod edits;
 mod federation;
 #[path = "simulation/gitops.rs"]
 mod gitops;
+#[cfg(test)]
+#[path = "simulation/monitoring.rs"]
+mod monitoring;
 #[path = "simulation/observers.rs"]
 mod observers;
 #[path = "simulation/orders.rs"]
@@ -334,6 +337,7 @@ fn step(step: &PlanStep) -> String {
         PlanStep::Delete { kind, name, .. } => format!("delete {} {name}", kind.names().kind),
         PlanStep::RestartPod { pod, .. } => format!("restart {pod}"),
         PlanStep::AnnotatePod { pod, .. } => format!("annotate {pod}"),
+        PlanStep::Retain { name, .. } => format!("retain {name}"),
         PlanStep::LabelPod { pod, value, .. } => format!("label {pod} as {value}"),
     }
 }

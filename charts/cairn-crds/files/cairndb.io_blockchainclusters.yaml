@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: d8e68b635e9d1460bd4b4c3c03df0545
+    cairndb.io/schema-hash: 0aba33340b160abbb7a4514f4ee3b423
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1590,13 +1590,16 @@ spec:
                   rules: false
                 description: Objects for the Prometheus operator, if it is installed.
                 properties:
+                  dashboards:
+                    description: "Creates a ConfigMap with the ledger's dashboard and the label grafana_dashboard: \"1\", for Grafana's sidecar. False by default."
+                    type: boolean
                   labels:
                     additionalProperties:
                       maxLength: 63
                       type: string
                     description: >-
-                      Labels of the PodMonitor and the PrometheusRule, by which some Prometheus
-                      installations select them. None by default.
+                      Labels of these objects, by which some Prometheus installations select them.
+                      None by default.
                     maxProperties: 32
                     type: object
                     x-kubernetes-validations:
@@ -3102,7 +3105,9 @@ spec:
                         type: string
                       size:
                         default: 20Gi
-                        description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                        description: >-
+                          Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
+                          size. 20Gi by default.
                         maxLength: 24
                         type: string
                         x-kubernetes-validations:
@@ -3494,7 +3499,9 @@ spec:
                         type: string
                       size:
                         default: 20Gi
-                        description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                        description: >-
+                          Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
+                          size. 20Gi by default.
                         maxLength: 24
                         type: string
                         x-kubernetes-validations:
@@ -4176,7 +4183,9 @@ spec:
                           type: string
                         size:
                           default: 20Gi
-                          description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                          description: >-
+                            Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
+                            size. 20Gi by default.
                           maxLength: 24
                           type: string
                           x-kubernetes-validations:
@@ -4279,9 +4288,6 @@ spec:
             - fieldPath: .fencedValidators
               message: each must be the name of one of spec.validators
               rule: "!has(self.fencedValidators) || self.fencedValidators.all(f, self.validators.exists(v, v.name == f))"
-            - fieldPath: .storage
-              message: "size is immutable downwards: volumes can only grow"
-              rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || !isQuantity((has(v.storage) ? v.storage.size : self.storage.data.size)) || quantity((has(v.storage) ? v.storage.size : self.storage.data.size)).compareTo(quantity((has(o.storage) ? o.storage.size : oldSelf.storage.data.size))) >= 0))"
             - fieldPath: .validators
               message: "a backup has no keys: give each validator its earlier member key in memberKeySecret"
               rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
@@ -4588,6 +4594,9 @@ spec:
               order:
                 description: "The order that all validators ran last: Raft, TiKV or Direct. During a change it is the earlier one."
                 type: string
+              ownsVolumes:
+                description: "Whether the volumes would be deleted with this object. Once it is absent, whenDeleted: Retain is in force."
+                type: boolean
               protocol:
                 description: The protocol of the next block.
                 maximum: 65535

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 8bf126706defd72b76950e957ff4cae3
+    cairndb.io/schema-hash: 120dc87aca813f71c9490b9217dd0eef
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -1374,13 +1374,16 @@ spec:
                       rules: false
                     description: Objects for the Prometheus operator, if it is installed.
                     properties:
+                      dashboards:
+                        description: "Creates a ConfigMap with the ledger's dashboard and the label grafana_dashboard: \"1\", for Grafana's sidecar. False by default."
+                        type: boolean
                       labels:
                         additionalProperties:
                           maxLength: 63
                           type: string
                         description: >-
-                          Labels of the PodMonitor and the PrometheusRule, by which some Prometheus
-                          installations select them. None by default.
+                          Labels of these objects, by which some Prometheus installations select them.
+                          None by default.
                         maxProperties: 32
                         type: object
                         x-kubernetes-validations:
@@ -2886,7 +2889,9 @@ spec:
                             type: string
                           size:
                             default: 20Gi
-                            description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                            description: >-
+                              Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
+                              size. 20Gi by default.
                             maxLength: 24
                             type: string
                             x-kubernetes-validations:
@@ -3278,7 +3283,9 @@ spec:
                             type: string
                           size:
                             default: 20Gi
-                            description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                            description: >-
+                              Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
+                              size. 20Gi by default.
                             maxLength: 24
                             type: string
                             x-kubernetes-validations:
@@ -3960,7 +3967,9 @@ spec:
                               type: string
                             size:
                               default: 20Gi
-                              description: Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+                              description: >-
+                                Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
+                                size. 20Gi by default.
                               maxLength: 24
                               type: string
                               x-kubernetes-validations:
@@ -4063,9 +4072,6 @@ spec:
                 - fieldPath: .fencedValidators
                   message: each must be the name of one of spec.validators
                   rule: "!has(self.fencedValidators) || self.fencedValidators.all(f, self.validators.exists(v, v.name == f))"
-                - fieldPath: .storage
-                  message: "size is immutable downwards: volumes can only grow"
-                  rule: "oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || !isQuantity((has(v.storage) ? v.storage.size : self.storage.data.size)) || quantity((has(v.storage) ? v.storage.size : self.storage.data.size)).compareTo(quantity((has(o.storage) ? o.storage.size : oldSelf.storage.data.size))) >= 0))"
                 - fieldPath: .validators
                   message: "a backup has no keys: give each validator its earlier member key in memberKeySecret"
                   rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
@@ -4200,6 +4206,9 @@ spec:
                   has seen the object.
                 format: int64
                 type: integer
+              ownsVolumes:
+                description: "Whether the template's whenDeleted: Retain is absent, or has yet to reach the shards."
+                type: boolean
               publishedShards:
                 default: 0
                 description: Number of shards in the list of shards that clients read.

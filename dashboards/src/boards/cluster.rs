@@ -3,6 +3,7 @@
 mod consensus;
 mod gateways;
 mod links;
+mod managed_tikv;
 mod mempool;
 mod mesh;
 mod overview;
@@ -63,6 +64,7 @@ pub(super) fn dashboard() -> Dashboard {
     .row(store::row())
     .row(store::retention())
     .row(store::tikv())
+    .row(managed_tikv::row())
     .row(mesh::row().without_observers())
     .row(readers::row())
     .row(gateways::row())

@@ -26,7 +26,11 @@ impl Dashboard {
     /// The content of the file: one key per line, in alphabetical order.
     #[must_use]
     pub fn json(&self) -> String {
-        let dashboard = json!({
+        format!("{:#}\n", self.value())
+    }
+
+    pub(super) fn value(&self) -> Value {
+        sorted(json!({
             "uid": self.uid,
             "title": self.title,
             "description": self.description,
@@ -47,11 +51,7 @@ impl Dashboard {
             "annotations": { "list": self.annotations.iter().map(annotation).collect::<Vec<_>>() },
             "templating": { "list": variables(&self.variables) },
             "panels": self.placed(),
-        });
-        let mut text = serde_json::to_string_pretty(&sorted(dashboard))
-            .expect("a JSON value can be serialized");
-        text.push('\n');
-        text
+        }))
     }
 
     /// Places the panels of each row from left to right, and begins a new line when one is full.

@@ -272,9 +272,8 @@ fn operator() -> Vec<(String, String)> {
         ("cairn_operator_crd_missing{a}", "0+0x80"),
         ("cairn_operator_crd_outdated{a}", "0+0x80"),
         ("cairn_operator_clusters_undecodable{a}", "0+0x80"),
-        ("cairn_operator_clusters{a, reason=\"Ready\"}", "3+0x80"),
-        ("cairn_operator_clusters{a, reason=\"Suspended\"}", "1+0x80"),
-        ("cairn_operator_clusters{a, reason=\"Crashed\"}", "_x40 1+0x3 stale"),
+        ("cairn_operator_ledger_condition{a, type=\"Ready\", reason=\"Ready\"}", "1+0x40 stale _x3 1+0x35"),
+        ("cairn_operator_ledger_condition{a, type=\"Ready\", reason=\"Crashed\"}", "_x40 1+0x3 stale"),
     ];
     series.map(|(name, values)| (name.to_owned(), values.to_owned())).into()
 }

@@ -1,5 +1,4 @@
-//! Alerts for the operator, and for clusters by its metrics. Two replicas may count the same clusters, so
-//! the expressions take the maximum.
+//! Alerts for the operator. Two replicas may count the same clusters, so the expressions take the maximum.
 
 use super::{Alert, AlertTest, ExpectedAlert, Severity};
 
@@ -17,10 +16,6 @@ pub(super) const ALERTS: &[Alert] = &[
     OPERATOR_CRD_OUTDATED,
     OPERATOR_UNDECODABLE,
     OPERATOR_WATCH_FAILURES,
-    CLUSTER_DEGRADED,
-    BACKUP_STALE,
-    BACKUP_UNVERIFIED,
-    REHEARSAL_FAILED,
 ];
 
 const OPERATOR_DOWN: Alert = Alert {
@@ -207,112 +202,5 @@ const OPERATOR_WATCH_FAILURES: Alert = Alert {
                 "0+0x10 3+0x10 6+0x60",
             )])
             .silent_at("40m"),
-    ],
-};
-
-const CLUSTER_DEGRADED: Alert = Alert {
-    name: "CairnClusterDegraded",
-    severity: Severity::Warning,
-    hold: "15m",
-    // These reasons are intended, or wait for an action that the user knows of.
-    expression: "
-        max by (namespace, reason) (cairn_operator_clusters{
-          reason!~\"Ready|Founding|Restoring|Starting|Updating|Suspended|Suspending|Paused|AwaitingApproval|AwaitingTurn|AwaitingDeletion|ElectionMissing\"
-        }) > 0
-    ",
-    cluster_expression: None,
-    summary: "{{ $value }} BlockchainClusters are not ready: {{ $labels.reason }}",
-    description: "Reported by the operator in {{ $labels.namespace }} as the reason of their condition Ready. kubectl get bcc --all-namespaces lists them, kubectl describe bcc has the message.",
-    tests: &[
-        AlertTest::new("an image cannot be pulled")
-            .series(&[
-                ("cairn_operator_clusters{a, reason=\"Ready\"}", "3+0x4 2+0x30"),
-                ("cairn_operator_clusters{a, reason=\"ImagePullFailed\"}", "_x4 1+0x30"),
-                ("cairn_operator_clusters{b, reason=\"ImagePullFailed\"}", "_x4 1+0x30"),
-            ])
-            .fires_at("30m", &[ExpectedAlert { labels: &[("namespace", "cairn-system"), ("reason", "ImagePullFailed")], value: "1" }]),
-        AlertTest::new("ready, suspended, awaiting approval")
-            .series(&[
-                ("cairn_operator_clusters{a, reason=\"Ready\"}", "3+0x40"),
-                ("cairn_operator_clusters{a, reason=\"Suspended\"}", "1+0x40"),
-                ("cairn_operator_clusters{a, reason=\"AwaitingApproval\"}", "1+0x40"),
-                ("cairn_operator_clusters{a, reason=\"Founding\"}", "1+0x40"),
-            ])
-            .silent_at("30m"),
-    ],
-};
-
-const BACKUP_STALE: Alert = Alert {
-    name: "CairnBackupStale",
-    severity: Severity::Warning,
-    hold: "15m",
-    expression: "
-        max by (namespace, reason) (cairn_operator_backup_schedules{
-          reason!~\"Current|Scheduled|Suspended|Unverified\"
-        }) > 0
-    ",
-    cluster_expression: None,
-    summary: "{{ $value }} BlockchainClusters have no current backup: {{ $labels.reason }}",
-    description: "Reported by the operator in {{ $labels.namespace }}. If all volumes of such a ledger are lost, its newest blocks are lost. kubectl get ledgerbackupschedules --all-namespaces lists them.",
-    tests: &[
-        AlertTest::new("backups fail")
-            .series(&[("cairn_operator_backup_schedules{a, reason=\"BackupFailed\"}", "1+0x30")])
-            .fires_at(
-                "20m",
-                &[ExpectedAlert {
-                    labels: &[("namespace", "cairn-system"), ("reason", "BackupFailed")],
-                    value: "1",
-                }],
-            ),
-        AlertTest::new("current and suspended schedules")
-            .series(&[
-                ("cairn_operator_backup_schedules{a, reason=\"Current\"}", "2+0x30"),
-                ("cairn_operator_backup_schedules{a, reason=\"Suspended\"}", "1+0x30"),
-            ])
-            .silent_at("20m"),
-    ],
-};
-
-const BACKUP_UNVERIFIED: Alert = Alert {
-    name: "CairnBackupUnverified",
-    severity: Severity::Warning,
-    hold: "15m",
-    expression: "max by (namespace) (cairn_operator_backup_schedules{reason=\"Unverified\"}) > 0",
-    cluster_expression: None,
-    summary: "The backups of {{ $value }} BlockchainClusters are not proven to restore",
-    description: "Reported by the operator in {{ $labels.namespace }}: the last verification failed, or there never was one. kubectl get ledgerbackupschedules --all-namespaces lists them.",
-    tests: &[
-        AlertTest::new("a file of a backup is missing")
-            .series(&[("cairn_operator_backup_schedules{a, reason=\"Unverified\"}", "1+0x30")])
-            .fires_at("20m", &[operator("1")]),
-        AlertTest::new("the next backup was verified")
-            .series(&[("cairn_operator_backup_schedules{a, reason=\"Unverified\"}", "1+0x9 stale")])
-            .silent_at("20m"),
-    ],
-};
-
-const REHEARSAL_FAILED: Alert = Alert {
-    name: "CairnRestoreRehearsalFailed",
-    severity: Severity::Warning,
-    hold: "15m",
-    expression: r#"
-        sum by (namespace) (max by (namespace, reason) (cairn_operator_restore_rehearsals{
-          reason!~"Restored|Scheduled|Suspended|Pending|Starting|Running"})) > 0"#,
-    cluster_expression: None,
-    summary: "The restore rehearsals of {{ $value }} BlockchainClusters have failed or are overdue",
-    description: "Reported by the operator in {{ $labels.namespace }}: a real restore may fail, too. kubectl get ledgerrestorerehearsals --all-namespaces lists them.",
-    tests: &[
-        AlertTest::new("the backup cannot be read")
-            .series(&[(
-                "cairn_operator_restore_rehearsals{a, reason=\"RehearsalFailed\"}",
-                "1+0x30",
-            )])
-            .fires_at("20m", &[operator("1")]),
-        AlertTest::new("one has succeeded, and one takes long")
-            .series(&[
-                ("cairn_operator_restore_rehearsals{a, reason=\"Restored\"}", "1+0x30"),
-                ("cairn_operator_restore_rehearsals{a, reason=\"Running\"}", "1+0x30"),
-            ])
-            .silent_at("20m"),
     ],
 };

@@ -182,6 +182,9 @@ fn with_all_labels(series: &str, cluster: &str) -> String {
             "namespace=\"{NAMESPACE}\",cairndb_io_cluster=\"{cluster}\",cairndb_io_validator=\"{instance}\",job=\"{NAMESPACE}/{cluster}\",instance=\"{instance}\""
         )
     };
+    if name.starts_with("cairn_operator_ledger_") {
+        all += &format!(",ledger_namespace=\"{NAMESPACE}\",ledger=\"{cluster}\"");
+    }
     if !more.is_empty() {
         all += ",";
         all += more.trim();
@@ -191,8 +194,7 @@ fn with_all_labels(series: &str, cluster: &str) -> String {
 
 /// The labels of a firing alert, without its severity.
 fn labels(alert: &Alert, expected: &ExpectedAlert) -> Vec<(&'static str, &'static str)> {
-    let of_the_operator =
-        operator().iter().flat_map(|group| group.alerts).any(|a| a.name == alert.name);
+    let of_the_operator = operator::ALERTS.iter().any(|other| other.name == alert.name);
     let mut labels = if of_the_operator {
         vec![]
     } else {

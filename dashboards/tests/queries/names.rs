@@ -43,6 +43,13 @@ const NOT_SHOWN: &[(&str, &str)] = &[
         "cairn_operator_restore_rehearsals",
         "its alert matters; `kubectl get rehearsal` has the names",
     ),
+    ("cairn_tikv_sidecar_build_info", "it is the operator's version"),
+    ("cairn_tikv_store_capacity_bytes", "its alert matters; the free space is shown"),
+    ("cairn_operator_ledger_condition", "it names the ledger in an alert; the counts are shown"),
+    ("cairn_operator_ledger_not_restorable", "its alert matters"),
+    ("cairn_operator_ledger_last_backup_timestamp_seconds", "`kubectl cairn status` shows it"),
+    ("cairn_operator_ledger_backup_schedules", "its alerts matter"),
+    ("cairn_operator_ledger_restore_rehearsals", "its alert matters"),
     ("cairn_recoveries", "it changes only when the members sign a recovery"),
     (
         "cairn_operator_backup_schedules",
@@ -54,7 +61,8 @@ const NOT_SHOWN: &[(&str, &str)] = &[
 fn known() -> BTreeMap<String, Described> {
     let validator = cairn_telemetry::metrics::Metrics::new();
     let operator = cairn_operator::metrics::Metrics::new();
-    let all = validator.described().iter().chain(operator.described());
+    let tikv = cairn_operator::metrics::TikvMetrics::new();
+    let all = validator.described().iter().chain(operator.described()).chain(tikv.described());
     all.flat_map(|metric| metric.series_names().into_iter().map(|name| (name, metric.clone())))
         .collect()
 }

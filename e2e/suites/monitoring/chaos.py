@@ -275,7 +275,8 @@ class Prometheus:
         for alert in alerts:
             labels = alert["labels"]
             about = labels.get("cairndb_io_validator") or labels.get("reason") or labels.get("kind")
-            if alert["state"] == "firing":
+            # The ledgers of the operator's faults have no Secrets for their member keys.
+            if alert["state"] == "firing" and labels["alertname"] != "CairnNotRestorable":
                 names.add(" ".join(filter(None, [labels["alertname"], about])))
         return names
 

@@ -8,7 +8,7 @@ use super::{
     progress::{JobProgress, pod_problem},
 };
 use crate::{
-    condition::{ConditionType, Explanation, Finding, Reason},
+    condition::{ConditionStatus, ConditionType, Explanation, Finding, Reason},
     crd::{
         BackupPhase, BlockchainCluster, LedgerBackup, LedgerBackupSchedule,
         LedgerBackupScheduleStatus, LedgerBackupStatus,
@@ -30,7 +30,8 @@ pub fn backup_status(
     } else if let Some(job) = state.job_of(backup) {
         let progress = JobProgress::read(state, job, &before.conditions);
         let status = status_from_job(job, &progress);
-        let explanation = explain_result(&status).unwrap_or(progress.explanation);
+        let obstacle = state.cluster(&backup.spec.cluster).and_then(why_not_restorable);
+        let explanation = explain_result(&status, obstacle).unwrap_or(progress.explanation);
         (status, explanation)
     } else {
         (LedgerBackupStatus::default(), explain_missing_job(state, backup, refusal))
@@ -66,7 +67,7 @@ pub fn schedule_status(
             status.verified_height = completed.status.verified_height;
         }
     }
-    let explanation = if let Some(obstacle) = explain_obstacle(schedule, cluster, refusal) {
+    let mut explanation = if let Some(obstacle) = explain_obstacle(schedule, cluster, refusal) {
         obstacle
     } else if let Some(failure) = finished.first().and_then(explain_failed_backup) {
         failure
@@ -77,6 +78,11 @@ pub fn schedule_status(
         explain_last_completed(state, schedule, &status)
     };
     let is_ready = matches!(explanation.reason, Reason::Scheduled | Reason::Current);
+    // The schedule itself works, so it stays ready for those who wait for that.
+    if is_ready && let Some(why) = cluster.and_then(why_not_restorable) {
+        let message = format!("{}, but the ledger is not restorable: {why}", explanation.message);
+        explanation = Explanation::new(Reason::NotRestorable, message);
+    }
     let ready = Finding::from_explanation(ConditionType::Ready, is_ready.into(), explanation);
     status.conditions =
         vec![ready.into_condition(&before.conditions, schedule.metadata.generation, state.now)];
@@ -136,15 +142,27 @@ fn status_from_job(job: &Value, progress: &JobProgress) -> LedgerBackupStatus {
     }
 }
 
-/// Returns `None` unless the backup has completed with a result.
-fn explain_result(status: &LedgerBackupStatus) -> Option<Explanation> {
+/// Why no backup could continue a cluster's chain, and the remedy.
+pub(crate) fn why_not_restorable(cluster: &BlockchainCluster) -> Option<&str> {
+    let restorable = ConditionType::Restorable.find_in(cluster.conditions())?;
+    (ConditionStatus::parse(&restorable.status) == ConditionStatus::False)
+        .then_some(&restorable.message)
+}
+
+/// Returns `None` for a backup that has not completed, or about which there is nothing to say. An `obstacle` to a
+/// restore changes only the message, because scripts wait for the reason.
+fn explain_result(status: &LedgerBackupStatus, obstacle: Option<&str>) -> Option<Explanation> {
     if status.phase != BackupPhase::Completed {
         return None;
     }
-    let height = status.height?;
-    let verified = status.verified_height?;
-    let message =
-        format!("it has the blocks up to {height}, and a restore is proven up to {verified}");
+    let blocks = status.height.map(|height| format!("it has the blocks up to {height}"));
+    let message = match obstacle {
+        Some(why) => {
+            let result = blocks.unwrap_or_else(|| "its Job completed".into());
+            format!("{result}, but the ledger is not restorable: {why}")
+        }
+        None => format!("{}, and a restore is proven up to {}", blocks?, status.verified_height?),
+    };
     Some(Explanation::new(Reason::Completed, message))
 }
 

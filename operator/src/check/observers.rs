@@ -10,14 +10,13 @@ use cairn_api_types::address::parse_key;
 use cairn_ledger::ids::PublicKey;
 use serde_json::{Value, json};
 
-use super::{Checked, Refusal};
+use super::{Checked, Refusal, size_to_request};
 use crate::{
     condition::Reason,
     crd::{BlockchainCluster, VolumeSpec},
     manifest::Kind,
     names::{ClusterName, LABEL_VALIDATOR, OBSERVERS_KEY},
     observe::Observed,
-    quantity::bytes,
 };
 
 /// The key and the volumes that a cluster's observers have now.
@@ -120,10 +119,9 @@ fn find_volumes(
         let Some(mut volume) = read_volume(live) else { continue };
         // The API server lets only a bound claim grow.
         if let Some(wanted) = wanted
-            && bytes(&wanted.size.0) > bytes(&volume.size.0)
             && live["status"]["phase"] == "Bound"
         {
-            volume.size = wanted.size.clone();
+            volume.size = size_to_request(&wanted.size, live);
         }
         volumes.insert(ordinal, volume);
     }

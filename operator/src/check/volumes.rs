@@ -16,6 +16,8 @@ use crate::{
     quantity::bytes,
 };
 
+const MEBIBYTE: u64 = 1 << 20;
+
 /// Refuses sizes that are not quantities above 0.
 pub(super) fn check_sizes(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
     let mut refusals = Vec::new();
@@ -29,9 +31,8 @@ pub(super) fn check_sizes(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
     dedup_by_field(refusals)
 }
 
-/// Gives each validator the size and class of its existing claim where they cannot be changed. The
-/// size of the spec is a minimum, because an autoresizer may enlarge a claim. Returns a refusal for
-/// each class that differs.
+/// Gives each validator the size and class of its existing claim where they cannot be changed. Returns a refusal
+/// for each class that differs, and for each size that the driver cannot provide.
 pub(super) fn adopt_existing(
     name: &ClusterName,
     spec: &mut BlockchainClusterSpec,
@@ -42,11 +43,12 @@ pub(super) fn adopt_existing(
         let Some(live) = find_claim(name, &validator.name, observed) else { continue };
         let text = |pointer| live.pointer(pointer).and_then(Value::as_str);
         let mut volume = validator.storage.as_ref().unwrap_or(&spec.storage.data).clone();
-        if let Some(size) = text("/spec/resources/requests/storage")
-            && bytes(size) > bytes(&volume.size.0)
-        {
-            volume.size = Quantity(size.to_owned());
+        if let Some(message) = why_too_large(&volume.size, live) {
+            let refusal = refuse_storage(validator, message);
+            let (reason, condition) = (Reason::ResizeInfeasible, ConditionType::StorageHealthy);
+            refusals.push(Refusal { reason, condition, ..refusal });
         }
+        volume.size = size_to_request(&volume.size, live);
         if let (Some(wanted), Some(class)) =
             (&mut volume.storage_class_name, text("/spec/storageClassName"))
             && wanted != class
@@ -61,6 +63,37 @@ pub(super) fn adopt_existing(
         validator.storage = Some(volume);
     }
     dedup_by_field(refusals)
+}
+
+/// The size that an existing claim should request. That of the spec is a minimum, because volumes do not shrink, and
+/// an autoresizer may enlarge them. Only a request that the driver cannot meet is lowered.
+pub(crate) fn size_to_request(wanted: &Quantity, claim: &Value) -> Quantity {
+    let requested = claim["spec"]["resources"]["requests"]["storage"].as_str().unwrap_or_default();
+    // Kubernetes accepts a lower request only while it is above the capacity.
+    let least = match capacity_if_infeasible(claim).and_then(bytes) {
+        Some(capacity) if bytes(requested) > Some(capacity.saturating_add(MEBIBYTE)) => {
+            format!("{}Mi", capacity / MEBIBYTE + 1)
+        }
+        _ => requested.to_owned(),
+    };
+    if bytes(&least) > bytes(&wanted.0) { Quantity(least) } else { wanted.clone() }
+}
+
+/// The size of a claim's volume, if its driver has refused for good to enlarge it.
+fn capacity_if_infeasible(claim: &Value) -> Option<&str> {
+    let status = &claim["status"];
+    let is_infeasible =
+        status["allocatedResourceStatuses"]["storage"] == "ControllerResizeInfeasible";
+    status["capacity"]["storage"].as_str().filter(|_| is_infeasible)
+}
+
+fn why_too_large(wanted: &Quantity, claim: &Value) -> Option<String> {
+    let capacity = capacity_if_infeasible(claim)?;
+    let requested = claim["spec"]["resources"]["requests"]["storage"].as_str()?;
+    let name = claim["metadata"]["name"].as_str()?;
+    (bytes(requested) == bytes(&wanted.0)).then(|| {
+        format!("the driver cannot enlarge {name} from {capacity} to {requested}: set a lower size")
+    })
 }
 
 fn refuse_storage(validator: &ValidatorSpec, message: String) -> Refusal {

@@ -253,6 +253,10 @@ reasons! {
     Provisioning,
     /// A volume grows.
     Resizing,
+    /// The storage driver cannot give a volume the size of the spec.
+    ResizeInfeasible,
+    /// The spec says `Retain`, but volumes would still be deleted with the cluster.
+    RetentionNotInForce,
     /// The volume with the keys of a validator is missing.
     VolumeLost,
     /// The claim of a validator is being deleted.
@@ -372,6 +376,8 @@ reasons! {
     BackupOutdated,
     /// No verification has proven that the backups of a schedule can be restored.
     Unverified,
+    /// A schedule makes backups, but none could continue the chain.
+    NotRestorable,
     /// No backup has completed within `staleAfter`.
     Stale,
     /// A rehearsal has restored the backup.

@@ -291,16 +291,6 @@ fn of_each_volume(field: impl Fn(&str) -> String, holds: impl Fn(&str, &str) -> 
     format!("oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || {holds}))")
 }
 
-/// File systems cannot shrink while they are in use.
-pub(super) fn volumes_only_grow() -> Rule {
-    let size = |volume: &str| format!("{volume}.size");
-    let grows = |new: &str, old: &str| {
-        format!("!isQuantity({new}) || quantity({new}).compareTo(quantity({old})) >= 0")
-    };
-    rule(&of_each_volume(size, grows), "size is immutable downwards: volumes can only grow")
-        .field_path(".storage")
-}
-
 /// A volume cannot be moved to another class.
 pub(super) fn volumes_keep_their_class() -> Rule {
     let class = |volume: &str| {

@@ -168,7 +168,7 @@ pub struct ProxySpec {
     pub no_proxy: Vec<String>,
 }
 
-/// Objects for the Prometheus operator. They are only created if its CRDs are installed.
+/// Objects for Prometheus and Grafana. Those of the Prometheus operator are only created if its CRDs are installed.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MonitoringSpec {
@@ -178,7 +178,11 @@ pub struct MonitoringSpec {
     /// Creates a PrometheusRule. False by default.
     #[serde(default)]
     pub rules: bool,
-    /// Labels of the PodMonitor and the PrometheusRule, by which some Prometheus installations select them.
+    /// Creates a ConfigMap with the ledger's dashboard and the label grafana_dashboard: "1", for Grafana's
+    /// sidecar. False by default.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dashboards: bool,
+    /// Labels of these objects, by which some Prometheus installations select them.
     /// None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::labels")]

@@ -84,6 +84,9 @@ pub struct ShardOverride {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ShardedLedgerStatus {
+    /// Whether the template's whenDeleted: Retain is absent, or has yet to reach the shards.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub owns_volumes: bool,
     /// The generation of the spec that this status describes; -1 until the operator has seen the object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,

@@ -51,7 +51,7 @@ use super::{
 #[x_kube(validation = rules::tikv_is_there(), validation = rules::tikv_is_used())]
 #[x_kube(validation = rules::names_of_tikv_are_free())]
 #[x_kube(validation = rules::members_are_not_validators(), validation = rules::federation_size())]
-#[x_kube(validation = rules::fenced_exist(), validation = rules::volumes_only_grow())]
+#[x_kube(validation = rules::fenced_exist())]
 #[x_kube(validation = rules::restore_has_member_keys())]
 #[x_kube(validation = super::retention::exceptions_exist(), validation = super::links::links_have_validators())]
 #[x_kube(validation = rules::runs_or_follows_a_chain(), validation = rules::role_stays())]

@@ -59,6 +59,9 @@ pub struct BlockchainClusterStatus {
     /// read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restored: bool,
+    /// Whether the volumes would be deleted with this object. Once it is absent, whenDeleted: Retain is in force.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub owns_volumes: bool,
     /// The order that all validators ran last: Raft, TiKV or Direct. During a change it is the earlier one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]

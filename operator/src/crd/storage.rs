@@ -23,7 +23,7 @@ pub struct StorageSpec {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VolumeSpec {
-    /// Size, such as 20Gi. It can grow, but not shrink. 20Gi by default.
+    /// Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their size. 20Gi by default.
     #[serde(default = "data_size")]
     #[schemars(schema_with = "schemas::quantity")]
     #[x_kube(validation = rules::volume_size())]

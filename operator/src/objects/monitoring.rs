@@ -1,14 +1,17 @@
-//! Objects for the Prometheus operator: scrape configuration and alerts. The rules are those of
+//! Objects for Prometheus and Grafana: scrape configuration, alerts and a dashboard. The rules are those of
 //! `cairn_dashboards::rules`, restricted to one cluster.
 //! `k8s-openapi` lacks these kinds, so they are built with `json!`.
 
-use cairn_dashboards::rules::{self, Scope};
+use cairn_dashboards::{
+    boards,
+    rules::{self, Scope},
+};
 use serde_json::{Value, json};
 
-use super::owned_manifest;
+use super::{merge, owned_manifest};
 use crate::{
     check::Checked,
-    manifest::{Kind, Manifest},
+    manifest::{Kind, Manifest, short_hash},
     names::{LABEL_CLUSTER, LABEL_VALIDATOR},
 };
 
@@ -40,7 +43,23 @@ pub(super) fn manifests(checked: &Checked) -> Vec<Manifest> {
             rules(checked),
         ));
     }
+    if monitoring.dashboards {
+        manifests.push(dashboard(checked));
+    }
     manifests
+}
+
+/// Grafana's sidecar writes the keys of all such ConfigMaps into one folder, so file, uid and title are the ledger's own.
+fn dashboard(checked: &Checked) -> Manifest {
+    let name = &checked.name;
+    let uid = format!("cairn-{}", short_hash(name.to_string().as_bytes()));
+    let text = boards::of_ledger(&uid, &name.namespace, &name.name);
+    let mut body = json!({
+        "metadata": { "labels": { "grafana_dashboard": "1" } },
+        "data": { format!("{uid}.json"): text },
+    });
+    merge(&mut body["metadata"]["labels"], &json!(checked.spec.monitoring.labels));
+    owned_manifest(checked, Kind::ConfigMap, name.dashboard(), None, body)
 }
 
 fn monitoring_manifest(checked: &Checked, kind: Kind, name: &str, spec: Value) -> Manifest {

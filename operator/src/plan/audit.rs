@@ -357,9 +357,10 @@ fn check_genesis(step: &PlanStep, checked: &Checked, observed: &Observed) -> Res
             is_genesis(*kind, name) && live.is_none_or(|live| live["data"] != value["data"])
         }
         PlanStep::Delete { kind, name, .. } => is_genesis(*kind, name),
-        PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } | PlanStep::LabelPod { .. } => {
-            false
-        }
+        PlanStep::Retain { .. }
+        | PlanStep::RestartPod { .. }
+        | PlanStep::AnnotatePod { .. }
+        | PlanStep::LabelPod { .. } => false,
     };
     if is_replaced { Err(Violation::GenesisReplaced) } else { Ok(()) }
 }
@@ -403,7 +404,7 @@ fn check_owner(step: &PlanStep, checked: &Checked, observed: &Observed) -> Resul
             }
             (manifest.kind, &manifest.name)
         }
-        PlanStep::Delete { kind, name, .. } => (*kind, name),
+        PlanStep::Delete { kind, name, .. } | PlanStep::Retain { kind, name, .. } => (*kind, name),
         PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } | PlanStep::LabelPod { .. } => {
             return Ok(());
         }

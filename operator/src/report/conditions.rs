@@ -37,10 +37,11 @@ fn independent_findings(input: &ReportInput<'_>) -> Vec<Finding> {
     let has_validators = !input.cluster.spec.has_only_observers();
     let available =
         if has_validators { availability::finding(input) } else { observers::available(input) };
+    let degraded = degraded::finding(input, &available);
     let findings = [
         Some(available),
         Some(progressing::finding(input)),
-        Some(degraded::finding(input)),
+        Some(degraded),
         has_validators.then(|| quorum::finding(input)),
         Some(spec_valid(input)),
         Some(initialized(input)),
@@ -90,7 +91,7 @@ fn initialized(input: &ReportInput<'_>) -> Finding {
 fn monitoring_configured(input: &ReportInput<'_>) -> Finding {
     let type_ = ConditionType::MonitoringConfigured;
     let monitoring = &input.cluster.spec.monitoring;
-    if !monitoring.pod_monitor && !monitoring.rules {
+    if !monitoring.pod_monitor && !monitoring.rules && !monitoring.dashboards {
         return Finding::new(type_, False, Reason::NotRequested, "spec.monitoring is not set");
     }
     let mut missing = Vec::new();

@@ -6,6 +6,7 @@ use super::{
     availability::degraded_by_missing_votes,
     input::{Node, describe_not_ready},
     observers,
+    storage::explain_retention,
 };
 use crate::{
     check::Checked,
@@ -20,7 +21,32 @@ use crate::{
 
 const TYPE: ConditionType = ConditionType::Degraded;
 
-pub(super) fn finding(input: &ReportInput<'_>) -> Finding {
+pub(super) fn finding(input: &ReportInput<'_>, available: &Finding) -> Finding {
+    if let Some(problem) = explain_retention(input) {
+        return degraded(problem);
+    }
+    let finding = finding_for_spec_and_nodes(input);
+    let has_no_quorum = available.status == False && available.reason == Reason::NoQuorum;
+    if finding.status != True && has_no_quorum && should_have_quorum(input) {
+        return available.copy_as(TYPE, True);
+    }
+    finding
+}
+
+/// A quorum is missing on purpose while the ledger is suspended or restored, or restarts a validator that it cannot
+/// spare. A newcomer sees none until it is elected.
+fn should_have_quorum(input: &ReportInput<'_>) -> bool {
+    let Outcome::Planned { checked, plan, .. } = input.outcome else { return true };
+    let is_newcomer = (checked.spec.validators.iter())
+        .all(|validator| checked.membership.is_pending(&validator.name));
+    let is_paused_on_purpose = matches!(
+        plan.progress,
+        Progress::Suspended | Progress::Updating { pauses_writes: true, .. }
+    );
+    !is_paused_on_purpose && !is_newcomer && checked.restore.is_none()
+}
+
+fn finding_for_spec_and_nodes(input: &ReportInput<'_>) -> Finding {
     let Outcome::Planned { checked, plan, applied } = input.outcome else {
         return match input.refusals().first() {
             Some(refusal) => degraded(refusal.explanation()),
@@ -91,10 +117,13 @@ fn finding_for_validators(
     }
 }
 
-/// A validator that is starting, is being changed, or waits for its election is not expected to be ready.
+/// A validator that is starting, is being changed, or waits for its election is not expected to be ready. Nor is any
+/// during a planned pause of writes.
 fn should_be_ready(checked: &Checked, progress: &Progress, validator: &str) -> bool {
     match progress {
-        Progress::Founding { .. } | Progress::Starting { .. } => false,
+        Progress::Founding { .. }
+        | Progress::Starting { .. }
+        | Progress::Updating { pauses_writes: true, .. } => false,
         Progress::Updating { target, .. } if target == validator => false,
         _ => !checked.membership.is_pending(validator),
     }

@@ -1,7 +1,7 @@
 //! `Reconciling` and `Stalled`, as the kstatus library of Flux and other tools reads them. A ledger that is neither
 //! ready nor stopped on purpose has exactly one of them.
 
-use super::ReportInput;
+use super::{ReportInput, storage::explain_retention};
 use crate::condition::{
     ConditionStatus::{False, True},
     ConditionType::{Reconciling, Stalled},
@@ -48,6 +48,9 @@ pub(super) fn findings(
 }
 
 fn find_stall(input: &ReportInput<'_>, findings: &[Finding]) -> Option<Finding> {
+    if let Some(problem) = explain_retention(input) {
+        return Some(Finding::from_explanation(Stalled, True, problem));
+    }
     if let Some(refusal) = input.refusals().first() {
         return Some(Finding::from_explanation(Stalled, True, refusal.explanation()));
     }

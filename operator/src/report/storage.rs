@@ -4,11 +4,14 @@ use serde_json::Value;
 
 use super::{ReportInput, input::Node};
 use crate::{
+    check::size_to_request,
     condition::{
         ConditionStatus::{False, True, Unknown},
         ConditionType, Explanation, Finding, Reason,
     },
+    crd::{Retention, ValidatorSpec},
     manifest::Kind,
+    plan::wrongly_owned,
 };
 
 const TYPE: ConditionType = ConditionType::StorageHealthy;
@@ -44,6 +47,9 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Finding {
                     resizing.push(claim);
                 }
             }
+            Some(live) if requests_more(input, validator, live) => {
+                unbound.push(format!("{claim} (it keeps its larger size until you delete it)"));
+            }
             _ => unbound.push(claim),
         }
     }
@@ -56,6 +62,35 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Finding {
         return Finding::new(TYPE, Unknown, Reason::Provisioning, message);
     }
     Finding::new(TYPE, True, Reason::VolumesBound, "every claim has its volume")
+}
+
+/// Whether the volumes would be deleted with the cluster.
+pub(super) fn owns_volumes(input: &ReportInput<'_>) -> bool {
+    input.cluster.spec.storage.retention.when_deleted == Retention::Delete
+        || !wrongly_owned(input.cluster, input.observed).is_empty()
+}
+
+/// Names what would be deleted with the cluster in spite of `Retain`. A pass reports only after it has tried to
+/// change that.
+pub(super) fn explain_retention(input: &ReportInput<'_>) -> Option<Explanation> {
+    let owned = wrongly_owned(input.cluster, input.observed);
+    let names: Vec<_> = owned.iter().map(|(_, name)| name.as_str()).collect();
+    if names.is_empty() {
+        return None;
+    }
+    let message = format!(
+        "whenDeleted: Retain is not in force, so deleting this ledger would delete {}: the API server does not let the operator remove their owner, and the operator's log says why",
+        names.join(", ")
+    );
+    Some(Explanation::new(Reason::RetentionNotInForce, message))
+}
+
+/// Whether a claim has kept a request above the size that the user's spec has now.
+fn requests_more(input: &ReportInput<'_>, validator: &ValidatorSpec, claim: &Value) -> bool {
+    let spec = &input.cluster.spec;
+    let written = spec.validators.iter().find(|written| written.name == validator.name);
+    let volume = written.and_then(|written| written.storage.as_ref()).unwrap_or(&spec.storage.data);
+    size_to_request(&volume.size, claim) != volume.size
 }
 
 /// A problem with the volume that a validator reports, or for which it has exited.

@@ -19,6 +19,7 @@ use tracing::{info, warn};
 
 use super::{
     Settings,
+    ledger_series::BackupSeries,
     namespaces::{NamespaceChanges, api},
 };
 use crate::{
@@ -49,15 +50,8 @@ pub(super) struct BackupController {
     metrics: Arc<Metrics>,
     settings: Settings,
     events: EventPublisher,
-    /// The namespaces that have backups, with the reason of each condition Ready.
-    namespaces: BTreeMap<String, ReadyReasons>,
-}
-
-/// The reasons of the condition Ready in one namespace.
-#[derive(Default)]
-struct ReadyReasons {
-    schedules: Vec<Reason>,
-    rehearsals: Vec<Reason>,
+    /// The namespaces that have backups, with their published series.
+    namespaces: BTreeMap<String, BackupSeries>,
 }
 
 impl Drop for BackupController {
@@ -65,6 +59,9 @@ impl Drop for BackupController {
     fn drop(&mut self) {
         self.metrics.backup_schedules.reset();
         self.metrics.restore_rehearsals.reset();
+        for series in self.namespaces.values_mut() {
+            series.replace(&self.metrics, BackupSeries::default());
+        }
     }
 }
 
@@ -91,7 +88,7 @@ impl BackupController {
             self.settings
                 .namespaces
                 .iter()
-                .map(|namespace| (namespace.clone(), ReadyReasons::default())),
+                .map(|namespace| (namespace.clone(), BackupSeries::default())),
         );
         loop {
             for namespace in changes.due(self.namespaces.keys().cloned().collect()).await {
@@ -103,8 +100,13 @@ impl BackupController {
     /// A namespace whose pass fails is tried again at the next interval.
     async fn reconcile(&mut self, namespace: String) {
         match self.pass(&namespace).await {
-            Ok(Some(reasons)) => _ = self.namespaces.insert(namespace, reasons),
-            Ok(None) => _ = self.namespaces.remove(&namespace),
+            Ok(Some(next)) => {
+                self.namespaces.entry(namespace).or_default().replace(&self.metrics, next)
+            }
+            Ok(None) => {
+                let mut series = self.namespaces.remove(&namespace).unwrap_or_default();
+                series.replace(&self.metrics, BackupSeries::default());
+            }
             Err(error) => {
                 warn!(namespace, %error, "the pass over backups failed");
                 self.metrics.errors.with_label_values(&["trouble"]).inc();
@@ -113,18 +115,13 @@ impl BackupController {
         }
         self.metrics.backup_schedules.reset();
         self.metrics.restore_rehearsals.reset();
-        for ReadyReasons { schedules, rehearsals } in self.namespaces.values() {
-            for reason in schedules {
-                self.metrics.backup_schedules.with_label_values(&[reason.as_str()]).inc();
-            }
-            for reason in rehearsals {
-                self.metrics.restore_rehearsals.with_label_values(&[reason.as_str()]).inc();
-            }
+        for series in self.namespaces.values() {
+            series.add_to_totals(&self.metrics);
         }
     }
 
     /// Returns `None` if the namespace has nothing to reconcile.
-    async fn pass(&self, namespace: &str) -> Result<Option<ReadyReasons>, kube::Error> {
+    async fn pass(&self, namespace: &str) -> Result<Option<BackupSeries>, kube::Error> {
         if self.hold_binding(namespace).await? {
             return Ok(None);
         }
@@ -134,11 +131,16 @@ impl BackupController {
         if refused.values().any(|why| matches!(why, WriteRefusal::NamespaceTerminating(_))) {
             refused = self.carry_out(namespace, plan(&state, true)).await;
         }
-        Ok(Some(self.report(&state, &refused).await))
+        Ok(Some(self.report(namespace, &state, &refused).await))
     }
 
     /// Publishes the statuses that have changed.
-    async fn report(&self, state: &NamespaceBackups, refused: &RefusedWrites) -> ReadyReasons {
+    async fn report(
+        &self,
+        namespace: &str,
+        state: &NamespaceBackups,
+        refused: &RefusedWrites,
+    ) -> BackupSeries {
         let refusal = |kind, name| refused.get(&(kind, name)).map(WriteRefusal::message);
         for backup in &state.backups {
             let status = backup_status(state, backup, refusal(BackupKind::Job, backup.name_any()));
@@ -149,7 +151,7 @@ impl BackupController {
                     .await;
             }
         }
-        let mut reasons = ReadyReasons::default();
+        let mut series = BackupSeries::new(namespace, state);
         for schedule in &state.schedules {
             let why = refusal(BackupKind::CronJob, schedule.name_any());
             let status = schedule_status(state, schedule, why);
@@ -159,7 +161,9 @@ impl BackupController {
                 let events = new_events(&before.conditions, &status.conditions);
                 self.publish(BackupKind::Schedule, about, json!(status), events).await;
             }
-            reasons.schedules.extend(parse_reasons(&status.conditions));
+            for reason in parse_reasons(&status.conditions) {
+                series.count_schedule(namespace, &schedule.spec.backup.cluster, &reason);
+            }
         }
         for rehearsal in &state.rehearsals {
             let status = rehearsal_status(state, rehearsal, refused);
@@ -174,9 +178,11 @@ impl BackupController {
                 )
                 .await;
             }
-            reasons.rehearsals.extend(parse_reasons(&status.conditions));
+            for reason in parse_reasons(&status.conditions) {
+                series.count_rehearsal(namespace, &rehearsal.spec.cluster, &reason);
+            }
         }
-        reasons
+        series
     }
 
     async fn observe(&self, namespace: &str) -> Result<Option<NamespaceBackups>, kube::Error> {

@@ -27,7 +27,7 @@ use crate::{
         Observed, PodDefaults, cache::WrittenObject, probe::Prober, reader::ClusterReader,
         watch::Watches,
     },
-    plan::{Plan, PlanStep, Progress, audit::Violation},
+    plan::{PlanStep, Progress, audit::Violation},
     report::{ConditionEvent, condition_events},
 };
 
@@ -232,14 +232,14 @@ impl Context {
         Ok(fresh.filter(|(cluster, _)| cluster.metadata.deletion_timestamp.is_none()))
     }
 
-    /// Carries out a plan.
+    /// Carries out the steps of a plan.
     pub(crate) async fn apply(
         &self,
         name: &ClusterName,
         observed: &Observed,
-        plan: &Plan,
+        steps: &[PlanStep],
     ) -> Applied {
-        let (applied, written) = apply::apply(&self.client, name, observed, plan).await;
+        let (applied, written) = apply::apply(&self.client, name, observed, steps).await;
         self.remember_writes(name, written);
         let mut mutations_by_cluster = self.mutations();
         let mutations = mutations_by_cluster.entry(name.clone()).or_default();

@@ -25,7 +25,7 @@ use crate::{
     metrics::Metrics,
     names::{FIELD_MANAGER, LABEL_SHARDED_LEDGER, shard_list},
     report::ConditionEvent,
-    shards::{ObservedShards, Obstacle, ShardPlan, plan, status},
+    shards::{ObservedShards, Obstacle, RetentionWrite, ShardPlan, plan, retention_writes, status},
 };
 
 /// The field manager of the objects that a ledger owns. Their statuses have other managers.
@@ -98,11 +98,39 @@ impl ShardPass<'_> {
             .map(|object| json!(object));
         let observed =
             ObservedShards { now: clock::now(), ledger, clusters, schedules, list: list.as_ref() };
+        let unretained = self.retain(&observed).await?;
         let status = match plan(&observed) {
-            Ok(plan) => status(&observed, Some(&plan), self.carry_out(&plan).await?),
-            Err(obstacle) => status(&observed, None, Some(obstacle)),
+            Ok(plan) => status(&observed, Some(&plan), unretained.or(self.carry_out(&plan).await?)),
+            Err(obstacle) => status(&observed, None, unretained.or(Some(obstacle))),
         };
         self.publish(ledger, status).await
+    }
+
+    /// Puts `Retain` in force. Returns the first refusal of the API server.
+    async fn retain(&self, observed: &ObservedShards<'_>) -> Result<Option<Obstacle>, kube::Error> {
+        let parameters =
+            PatchParams { field_manager: Some(SPEC_MANAGER.into()), ..PatchParams::default() };
+        let mut refused = None;
+        for write in retention_writes(observed) {
+            let (api, name, patch) = match write {
+                RetentionWrite::Shard { name, patch } => {
+                    (self.api::<BlockchainCluster>(), name, Patch::Merge(patch))
+                }
+                RetentionWrite::List { name, patch } => {
+                    (self.api::<ConfigMap>(), name, Patch::Strategic(patch))
+                }
+            };
+            match api.patch(&name, &parameters, &patch).await {
+                Ok(_) => info!(namespace = self.namespace, name, "put Retain in force"),
+                Err(kube::Error::Api(answer)) => {
+                    let message =
+                        format!("Retain is not in force for {name}: {:.1000}", answer.message);
+                    refused.get_or_insert(Obstacle::stalled(Reason::RetentionNotInForce, message));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(refused)
     }
 
     /// Returns the first refusal of the API server. The other objects are written nevertheless.

@@ -5,7 +5,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use super::{ObservedShards, Obstacle, Shard, ShardPlan, initial_shards};
 use crate::{
     condition::{ConditionStatus, ConditionType, Explanation, Finding, Reason},
-    crd::{ShardStatus, ShardedLedgerStatus},
+    crd::{Retention, ShardStatus, ShardedLedgerStatus},
 };
 
 /// The conditions of a shard on which the ledger depends, and their required status. The first condition with
@@ -26,6 +26,8 @@ pub fn status(
     let ledger = observed.ledger;
     let mut status = ledger.status.clone().unwrap_or_default();
     status.observed_generation = ledger.metadata.generation;
+    status.owns_volumes = ledger.spec.template.storage.retention.when_deleted == Retention::Delete
+        || failure.as_ref().is_some_and(|failure| failure.reason == Reason::RetentionNotInForce);
     let mut obstacles: Vec<Obstacle> = Vec::new();
     if let Some(plan) = plan {
         status.initial_shards = Some(initial_shards(ledger));
@@ -59,8 +61,28 @@ pub fn status(
     });
     let worst = failure.or(worst_of_shards);
     status.conditions = conditions(observed, &status.conditions, worst);
+    status.conditions.extend(plan.and_then(|plan| degraded(observed, plan)));
     status.conditions.extend(plan.and_then(|plan| restorable(observed, plan)));
     status
+}
+
+/// The condition `Degraded`, while a shard lacks a quorum that it should have.
+fn degraded(observed: &ObservedShards<'_>, plan: &ShardPlan) -> Option<Condition> {
+    plan.shards.iter().find_map(|shard| {
+        let conditions = &shard.status.conditions;
+        let with_reason = |type_: ConditionType, reason: Reason| {
+            type_.find_in(conditions).filter(|condition| Reason::parse(&condition.reason) == reason)
+        };
+        let available = with_reason(ConditionType::Available, Reason::NoQuorum)?;
+        let degraded = ConditionType::Degraded.find_in(conditions)?;
+        let is_restoring = with_reason(ConditionType::Progressing, Reason::Restoring).is_some();
+        (ConditionStatus::parse(&degraded.status).is_true() && !is_restoring).then(|| Condition {
+            reason: available.reason.clone(),
+            message: format!("{}: {}", shard.cluster.name, available.message),
+            observed_generation: observed.ledger.metadata.generation,
+            ..degraded.clone()
+        })
+    })
 }
 
 /// The condition `Restorable` of the shard that would fare worst.

@@ -652,6 +652,38 @@ spec:
         quantity(string(r.requests[k])).compareTo(quantity(string(r.limits[k]))) <= 0))
       message: "resources: a request is at most its limit"
 ---
+# Source: cairn-operator/templates/retention-policy.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: demo-cairn-operator-charts-retention
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [cairndb.io]
+        apiVersions: ["*"]
+        operations: [DELETE]
+        resources: [blockchainclusters, shardedledgers]
+  matchConditions:
+    - name: it-owns-volumes
+      expression: dyn(oldObject).?status.?ownsVolumes.orValue(false) == true
+    # The claims of a deleted namespace go anyway.
+    - name: its-namespace-stays
+      expression: request.userInfo.username != 'system:serviceaccount:kube-system:namespace-controller'
+  validations:
+    - expression: >-
+        dyn(oldObject.spec).?template.orValue(oldObject.spec).?storage.?retention.?whenDeleted.orValue('Retain') == 'Delete'
+      message: "whenDeleted is Retain, but the volumes would still be deleted with this ledger: try again when the operator has released them (status.ownsVolumes is gone), or set whenDeleted to Delete"
+---
 # Source: cairn-operator/templates/admission-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -718,4 +750,21 @@ metadata:
     helm.sh/chart: cairn-operator-0.3.0
 spec:
   policyName: demo-cairn-operator-charts-rules
+  validationActions: [Deny]
+---
+# Source: cairn-operator/templates/retention-policy.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: demo-cairn-operator-charts-retention
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+spec:
+  policyName: demo-cairn-operator-charts-retention
   validationActions: [Deny]

@@ -85,7 +85,7 @@ impl Objects<'_> {
     }
 
     /// Ends the pod of a Job: its last container exits with this code and message. Returns its arguments.
-    async fn end(&self, job: &str, code: i32, message: &str) -> Value {
+    pub(crate) async fn end(&self, job: &str, code: i32, message: &str) -> Value {
         let selector = ListParams::default().labels(&format!("job-name={job}"));
         let pod = until("the Job has a pod", async || {
             self.api("Pod").list(&selector).await.unwrap().items.pop().ok_or_else(String::new)

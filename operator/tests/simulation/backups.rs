@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use cairn_operator::{
-    backup::{BackupKind, Change, NamespaceBackups, plan, schedule_status},
+    backup::{BackupKind, Change, NamespaceBackups, backup_status, plan, schedule_status},
+    condition::ConditionType,
     crd::{LedgerBackup, LedgerBackupSchedule},
     plugin::{details::Details, status::screen},
 };
@@ -16,7 +17,17 @@ pub(crate) fn state(
     backups: Vec<LedgerBackup>,
     schedules: Vec<LedgerBackupSchedule>,
 ) -> NamespaceBackups {
-    let mut simulation = Simulation::new(json!({ "validators": [{ "name": "alice" }] }));
+    let alice =
+        json!({ "name": "alice", "memberKeySecret": { "name": "members", "key": "alice" } });
+    state_of(&alice, backups, schedules)
+}
+
+fn state_of(
+    validator: &Value,
+    backups: Vec<LedgerBackup>,
+    schedules: Vec<LedgerBackupSchedule>,
+) -> NamespaceBackups {
+    let mut simulation = Simulation::new(json!({ "validators": [validator] }));
     simulation.settle(|_, _| {}).expect("it settles");
     let clusters = vec![Arc::new(simulation.cluster)];
     NamespaceBackups { now: ago(0), clusters, backups, schedules, ..NamespaceBackups::default() }
@@ -140,6 +151,32 @@ fn a_schedule_says_when_a_restore_is_not_proven() {
         let status = schedule_status(&state(backups, vec![]), &schedule(&json!({})), None);
         assert_eq!(status.conditions[0].reason, expected);
     }
+}
+
+#[test]
+fn backup_and_schedule_say_that_a_ledger_is_not_restorable_and_still_succeed() {
+    let running = LedgerBackup { status: None, ..backup("b", None, 0) };
+    let result = json!({ "height": 7, "verified": 7 }).to_string();
+    let metadata = json!({ "name": "b", "uid": "b", "ownerReferences": [{ "uid": "b" }] });
+    let job = json!({ "metadata": metadata, "status": { "conditions": [{ "type": "Complete", "status": "True" }] } });
+    let container = json!({ "name": "verify", "state": { "terminated": { "exitCode": 0, "message": result } } });
+    let pod = json!({
+        "metadata": metadata, "spec": { "containers": [{ "name": "verify" }] },
+        "status": { "phase": "Succeeded", "containerStatuses": [container] },
+    });
+    let mut state = state_of(&json!({ "name": "alice" }), vec![backup("a", Some(5), 1)], vec![]);
+    (state.jobs, state.pods) = (vec![job], vec![pod]);
+    let status = state.clusters[0].status.as_ref().expect("it has one");
+    let restorable = ConditionType::Restorable.find_in(&status.conditions);
+    let words = format!("not restorable: {}", restorable.expect("it has one").message);
+
+    let complete = &backup_status(&state, &running, None).conditions[0];
+    assert_eq!((&*complete.status, &*complete.reason), ("True", "Completed"));
+    assert!(complete.message.ends_with(&words), "{}", complete.message);
+    assert!(!complete.message.contains("proven"), "{}", complete.message);
+    let ready = &schedule_status(&state, &schedule(&json!({})), None).conditions[0];
+    assert_eq!((&*ready.status, &*ready.reason), ("True", "NotRestorable"));
+    assert!(ready.message.ends_with(&words), "{}", ready.message);
 }
 
 #[test]

@@ -74,6 +74,8 @@ const TABLE: &[(EventFn, &str, &str, &str)] = &[
                                                     "QuorumAtRisk",            "True",    "OneMoreLoss"),
     // As if the TiKV with the store is down: all would vote, but nothing is committed.
     (|w| all(w, "unready"),                         "QuorumAtRisk",            "True",    "NoQuorum"),
+    (|w| { edit(w, "/fencedValidators", r#"["bob","carol"]"#); w.settle(|_, _| {}).expect("rest"); },
+                                                    "Degraded",                "True",    "NoQuorum"),
     (|w| edit(w, "/suspend", "true"),               "Suspended",               "True",    "Suspending"),
     (|w| { edit(w, "/suspend", "true"); w.settle(|_, _| {}).expect("rest"); },
                                                     "Available",               "False",   "Suspended"),

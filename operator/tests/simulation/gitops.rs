@@ -28,6 +28,31 @@ fn breaks(simulation: &mut Simulation, how: &str) {
     wait(simulation);
 }
 
+/// As if the TiKV with the blocks is gone.
+fn lose_store(simulation: &mut Simulation) {
+    for name in ["alice", "bob", "carol", "dave"] {
+        simulation.broken.insert(name.into(), "unready".into());
+    }
+    wait(simulation);
+}
+
+/// Begins an update, and runs it until a pod is gone.
+fn restart_one(simulation: &mut Simulation) {
+    let pods = simulation.pods.len();
+    edit(simulation, "/image/tag", "next");
+    for _ in 0..10 {
+        simulation.tick();
+        let pass = simulation.pass(usize::MAX);
+        if simulation.pods.len() < pods {
+            break;
+        }
+        simulation.wait_after(&pass, 15);
+    }
+    assert_eq!(simulation.pods.len(), pods - 1);
+    simulation.run_nodes();
+    simulation.pass(usize::MAX);
+}
+
 /// What happens; which of `Reconciling` and `Stalled` is true, and why; the beginning of the health in Argo CD.
 type Row = (fn(&mut Simulation), &'static str, &'static str);
 
@@ -50,6 +75,10 @@ const TABLE: &[Row] = &[
     (|s| breaks(s, "unscheduled"),                       "Reconciling Unschedulable", "Degraded Unschedulable"),
     (|s| breaks(s, "silent"),                            "Reconciling NotVoting",     "Degraded NotVoting"),
     (|s| breaks(s, "full"),                              "Reconciling DiskFull",      "Degraded DiskFull"),
+    (|s| { lose_store(s); edit(s, "/image/tag", "next") }, "Reconciling NoQuorum",    "Degraded NoQuorum"),
+    (|s| { lose_store(s); edit(s, "/suspend", "true") }, "Reconciling Suspending",    "Suspended Suspending"),
+    (|s| { *s = crate::audits::settled(&["alice", "bob", "carol"]); restart_one(s) },
+                                                         "Reconciling NoQuorum",      "Progressing NoQuorum"),
 ];
 
 #[test]

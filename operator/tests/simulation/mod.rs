@@ -17,7 +17,7 @@ use cairn_operator::{
     manifest::{Kind, Manifest},
     names::LABEL_VALIDATOR,
     observe::{Observed, ObserverPods, PodDefaults, ProbeResult},
-    plan::{Plan, PlanStep, Progress, audit::audit, plan},
+    plan::{Plan, PlanStep, Progress, audit::audit, plan, retention_steps},
     report::{ConditionEvent, Outcome, condition_events, report},
 };
 use jiff::Timestamp;
@@ -155,6 +155,9 @@ impl Simulation {
 
     /// Runs one pass of the operator, which crashes after `writes` steps.
     pub(crate) fn pass(&mut self, writes: usize) -> Pass {
+        for step in retention_steps(&self.cluster, &self.observe()) {
+            self.apply_step(&step);
+        }
         self.pass_over(self.observe(), writes)
     }
 
@@ -203,6 +206,10 @@ impl Simulation {
             PlanStep::Delete { kind, name, uid } => {
                 let gone = self.objects.remove(&(*kind, name.clone())).expect("it exists");
                 assert_eq!(gone["metadata"]["uid"], uid.as_str());
+            }
+            PlanStep::Retain { kind, name, .. } => {
+                let live = self.objects.get_mut(&(*kind, name.clone())).expect("it exists");
+                live["metadata"].as_object_mut().expect("it has some").remove("ownerReferences");
             }
             PlanStep::RestartPod { validator, pod: _, uid } => {
                 let before = self.has_quorum();

@@ -9,8 +9,10 @@ use crate::boards::{
 /// Each process has one of these labels.
 const PROCESS: &str = "{{cairndb_io_validator}}{{cairndb_io_sink}}{{cairndb_io_gateway}}";
 
+/// Leaves out the processes of a managed TiKV, which have none of them.
 fn by_process(expression: &str) -> String {
-    format!("max by (cairndb_io_validator, cairndb_io_sink, cairndb_io_gateway) ({expression})")
+    let labels = "cairndb_io_validator, cairndb_io_sink, cairndb_io_gateway";
+    format!("max by ({labels}) ({expression}) unless on ({labels}) vector(0)")
 }
 
 pub(super) fn row() -> Row {

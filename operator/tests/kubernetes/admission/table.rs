@@ -350,13 +350,6 @@ const STORE_IN_TIKV: &str =
 
 #[rustfmt::skip]
 const CHANGES: &[Change] = &[
-    ("C5: volumes only grow",           "storage: {data: {size: 10Gi}}", "storage: {data: {size: 11Gi}}", "storage: {data: {size: 9Gi}}", "volumes can only grow"),
-    ("by value, not by letters",    "storage: {data: {size: 9Gi}}", "storage: {data: {size: 10Gi}}", "storage: {data: {size: 999Mi}}", "volumes can only grow"),
-    ("the same in other words",     "storage: {data: {size: 1Gi}}", "storage: {data: {size: 1024Mi}}", "storage: {data: {size: 1000Mi}}", "volumes can only grow"),
-    ("the default is a size too",   "{}", "storage: {data: {size: 21Gi}}", "storage: {data: {size: 19Gi}}", "volumes can only grow"),
-    ("a volume of one's own",       "validators: [{name: alice, storage: {size: 30Gi}}]", "validators: [{name: alice, storage: {size: 31Gi}}]", "validators: [{name: alice}]", "volumes can only grow"),
-    ("getting one is growing",      "validators: [{name: alice}, {name: bob}]", "validators: [{name: alice, storage: {size: 30Gi}}, {name: bob}]", "validators: [{name: alice, storage: {size: 10Gi}}, {name: bob}]", "volumes can only grow"),
-    ("newcomers may be small",      "validators: [{name: alice}]", "validators: [{name: alice}, {name: bob, storage: {size: 5Gi}}]", "validators: [{name: alice, storage: {size: 5Gi}}, {name: bob}]", "volumes can only grow"),
     ("C5: a class stays",               "storage: {data: {storageClassName: a}}", "storage: {data: {storageClassName: a, size: 30Gi}}", "storage: {data: {storageClassName: b}}", "storageClassName is immutable"),
     ("the default class stays",     "{}", "paused: true", "storage: {data: {storageClassName: b}}", "storageClassName is immutable"),
     ("a class does not go",         "storage: {data: {storageClassName: a}}", "validators: [{name: bob, storage: {storageClassName: a}}]\nstorage: {data: {storageClassName: a}}", "{}", "storageClassName is immutable"),

@@ -94,9 +94,6 @@ async fn objects_of_an_older_crd_can_be_read_and_changed() {
     let worse = Patch::Merge(json!({ "spec": { "storage": { "data": { "size": "2GiB" } } } }));
     let refusal = api.patch("odd", &PatchParams::default(), &worse).await.unwrap_err();
     assert!(sentence(&refusal).contains("for example \"20Gi\""), "{refusal}");
-    let shrunk = Patch::Merge(json!({ "spec": { "storage": { "data": { "size": "4Gi" } } } }));
-    let refusal = api.patch("sound", &PatchParams::default(), &shrunk).await.unwrap_err();
-    assert!(sentence(&refusal).contains("volumes can only grow"), "{refusal}");
     let grown = Patch::Merge(json!({ "spec": { "storage": { "data": { "size": "6Gi" } } } }));
     api.patch("sound", &PatchParams::default(), &grown).await.unwrap();
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use cairn_operator::quantity::bytes;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use kube::{
     Api, Client, ResourceExt,
@@ -13,6 +14,8 @@ use super::merge;
 
 /// The StorageClass of the tests.
 pub(crate) const CLASS: &str = "test";
+/// The largest size to which a volume grows.
+const SIZE_MAX: u64 = 1 << 46;
 
 /// Binds and resizes the claims of a namespace. Returns all of them by name.
 pub(super) async fn bind(
@@ -32,11 +35,20 @@ pub(super) async fn bind(
         let name = format!("{namespace}-{}", claim.name_any());
         if status.phase.as_deref() != Some("Bound") {
             provide(&volumes, &name, &claim, &wanted.0).await?;
+        } else if has != Some(&wanted) && bytes(&wanted.0) > Some(SIZE_MAX) {
+            let status =
+                json!({"allocatedResourceStatuses": {"storage": "ControllerResizeInfeasible"}});
+            if status["allocatedResourceStatuses"]
+                != json!(claim.status)["allocatedResourceStatuses"]
+            {
+                merge(&claims, &claim.name_any(), &status).await?;
+            }
         } else if has != Some(&wanted) {
             let larger = json!({"spec": {"capacity": {"storage": wanted}}});
             let patch = Patch::Merge(larger);
             volumes.patch(&name, &PatchParams::default(), &patch).await?;
-            let status = json!({"capacity": {"storage": wanted}});
+            let status =
+                json!({"capacity": {"storage": wanted}, "allocatedResourceStatuses": null});
             merge(&claims, &claim.name_any(), &status).await?;
         }
         bound.insert(claim.name_any(), claim);
