@@ -107,9 +107,11 @@ type storeOptions struct {
 	dir, pd, address, status string
 	diskLimit                int64
 	// Where others reach it: only in a pod is that not where it listens.
-	advertised string
-	// The folder with the certificates, or "".
-	tls       string
+	advertised, advertisedStatus string
+	// What it tells PD that it may fill, or 0 for its file system.
+	capacity int64
+	// Nil without TLS.
+	security  *security
 	keyspaces bool
 	// Which of how many stores this is, from 1.
 	number, stores int
@@ -137,7 +139,10 @@ func parseStore(arguments []string) (storeOptions, error) {
 	flags.StringVar(&options.pd, "pd", "", "")
 	flags.StringVar(&options.address, "addr", "", "")
 	flags.StringVar(&options.status, "status-addr", "", "")
-	flags.StringVar(&options.tls, "tls", "", "")
+	flags.Func("tls", "", func(folder string) error {
+		options.security = securityIn(folder)
+		return nil
+	})
 	flags.BoolVar(&options.keyspaces, "keyspaces", false, "")
 	flags.IntVar(&options.number, "number", 1, "")
 	flags.IntVar(&options.stores, "stores", 1, "")

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -26,8 +27,15 @@ type placement struct {
 	client  http.Client
 }
 
-func newPlacement(endpoints string) *placement {
-	return &placement{scheme: "http", members: strings.Split(endpoints, ","), client: http.Client{Timeout: requestTimeout}}
+func newPlacement(endpoints string, files *security) *placement {
+	p := &placement{scheme: "http", members: strings.Split(endpoints, ","), client: http.Client{Timeout: requestTimeout}}
+	if files != nil {
+		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+			return files.dial(ctx, address, "http/1.1")
+		}
+		p.scheme, p.client.Transport = "https", &http.Transport{DialTLSContext: dial}
+	}
+	return p
 }
 
 func (p *placement) call(ctx context.Context, method, path string, answer any) (err error) {

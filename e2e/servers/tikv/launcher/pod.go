@@ -1,8 +1,8 @@
 package main
 
 // A store in a pod. Its image has this program as /tikv-server, where the image
-// of TiKV has its own, and it takes the flags of TiKV that a chart sets: the
-// chart for TiKV runs it unchanged.
+// of TiKV has its own, and it takes the flags of TiKV that the operator and
+// the chart for TiKV set.
 
 import (
 	"context"
@@ -26,9 +26,12 @@ func parsePod(arguments []string) (storeOptions, error) {
 	flags.StringVar(&options.address, "addr", "", "")
 	flags.StringVar(&options.advertised, "advertise-addr", "", "")
 	flags.StringVar(&options.status, "status-addr", "", "")
-	flags.String("capacity", "", "")
+	flags.Func("capacity", "", func(size string) (err error) {
+		options.capacity, err = parseCapacity(size)
+		return err
+	})
 	config := flags.String("config", "", "")
-	advertisedStatus := flags.String("advertise-status-addr", "", "")
+	flags.StringVar(&options.advertisedStatus, "advertise-status-addr", "", "")
 	positional, err := parseMixed(flags, arguments)
 	if err != nil {
 		return options, err
@@ -39,14 +42,22 @@ func parsePod(arguments []string) (storeOptions, error) {
 	if options.dir == "" {
 		return options, misuse("%s needs --data-dir, a folder of its own", tikvServer)
 	}
-	// The settings are for TiKV's engines. Like TiKV, the store needs the file.
-	if _, err := os.ReadFile(*config); err != nil {
+	// The other settings are for TiKV's engines.
+	settings, err := os.ReadFile(*config)
+	if err == nil {
+		options.security, err = parseSecurity(string(settings))
+	}
+	if err == nil && options.security != nil {
+		_, err = options.security.load()
+	}
+	if err != nil {
 		return options, misuse("--config: %v", err)
 	}
+	options.pd = strings.NewReplacer("https://", "", "http://", "").Replace(options.pd)
 	addresses := map[string]string{
 		"--pd-endpoints": strings.Split(options.pd, ",")[0], "--addr": options.address,
 		"--advertise-addr": options.advertised, "--status-addr": options.status,
-		"--advertise-status-addr": *advertisedStatus,
+		"--advertise-status-addr": options.advertisedStatus,
 	}
 	for name, address := range addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil {
@@ -62,13 +73,23 @@ func parsePod(arguments []string) (storeOptions, error) {
 	return options, nil
 }
 
+// parseCapacity reads a size as TiKV does, for which a GB is a GiB.
+func parseCapacity(size string) (int64, error) {
+	number := strings.TrimRight(size, "KMGTPiB")
+	bytes, err := strconv.ParseFloat(number, 64)
+	if unit := strings.IndexAny(size, "KMGTP"); unit >= 0 {
+		bytes *= float64(int64(1024) << (10 * strings.IndexByte("KMGTP", size[unit])))
+	}
+	return int64(bytes), err
+}
+
 // serveInPod does what `up` does around a store: waits for its turn, bounds its
 // heap, and keeps PD's rule away.
 func serveInPod(options storeOptions) error {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memoryDefault)
 	}
-	ctx, placement := context.Background(), newPlacement(options.pd)
+	ctx, placement := context.Background(), newPlacement(options.pd, options.security)
 	fmt.Printf("waiting for PD at %s\n", options.pd)
 	for !placement.healthy(ctx) {
 		pause(ctx, pollInterval)

@@ -16,13 +16,22 @@ func TestAStoreInAPodTakesTheFlagsOfTiKV(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if options.dir != "/data" || options.reachedAt() != "t-tikv-2.t-tikv.ns.svc:20160" || options.logFile() != "" {
+	if options.dir != "/data" || options.capacity != 5<<30 || options.security != nil ||
+		options.reachedAt() != "t-tikv-2.t-tikv.ns.svc:20160" || options.logFile() != "" {
 		t.Fatalf("%+v", options)
 	}
 	for _, flag := range podArguments {
 		name, _, _ := strings.Cut(flag, "=")
 		if _, err := parsePod(append(podArguments, name+"=")); exitCode(err) != 2 {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestACapacityHasTheUnitsOfTiKV(t *testing.T) {
+	for size, bytes := range map[string]int64{"1000": 1000, "1000B": 1000, "2KB": 2048, "1.5GiB": 3 << 29} {
+		if got, err := parseCapacity(size); got != bytes || err != nil {
+			t.Errorf("%s: %d, %v", size, got, err)
 		}
 	}
 }

@@ -5,10 +5,8 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"math"
-	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -23,6 +21,7 @@ import (
 	"github.com/pingcap/badger"
 	"github.com/pingcap/badger/options"
 	"github.com/pingcap/kvproto/pkg/deadlock"
+	"github.com/pingcap/kvproto/pkg/metapb"
 	"github.com/pingcap/kvproto/pkg/tikvpb"
 	"github.com/pingcap/log"
 	"github.com/pingcap/tidb/store/mockstore/unistore/lockstore"
@@ -59,21 +58,14 @@ func serveStore(options storeOptions) error {
 	if err := logTo(options.logFile()); err != nil {
 		return err
 	}
-	listen := net.Listen
-	if options.tls != "" {
-		config, err := loadTLS(options.tls)
-		if err != nil {
-			return err
-		}
-		config.NextProtos = []string{"h2"}
-		resolver.Register(tunnels{config})
-		listen = func(network, address string) (net.Listener, error) { return tls.Listen(network, address, config) }
+	if options.security != nil {
+		resolver.Register(tunnels{options.security})
 	}
 	pdClient, err := pd.NewClient(strings.Split(options.pd, ","), "")
 	if err != nil {
 		return fmt.Errorf("cannot reach PD at %s: %w", options.pd, err)
 	}
-	service, err := openStore(options, pdClient)
+	service, err := openStore(options, registrar{pdClient, options.advertisedStatus, time.Now()})
 	if err != nil {
 		return fmt.Errorf("cannot open the store in %s: %w", options.dir, err)
 	}
@@ -81,12 +73,12 @@ func serveStore(options storeOptions) error {
 		go service.watchDisk(options.dir, options.diskLimit)
 	}
 	service.keyspaces = options.keyspaces
-	listener, err := listen("tcp", options.address)
+	listener, err := options.security.listen(options.address, "h2")
 	if err != nil {
 		return err
 	}
 	server := newGrpcServer(service)
-	go serveStatus(options.status, service)
+	go serveStatus(options, service)
 	go func() {
 		// What was acknowledged is on disk (sync writes), and SIGKILL is what
 		// tests do all day: ending at once is the path that is proven.
@@ -115,16 +107,31 @@ func newGrpcServer(service *service) *grpc.Server {
 }
 
 // serveStatus answers 200 on /status once the store serves.
-func serveStatus(address string, service *service) {
+func serveStatus(options storeOptions, service *service) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/status", func(writer http.ResponseWriter, _ *http.Request) { writer.WriteHeader(http.StatusOK) })
 	mux.HandleFunc("/metrics", func(writer http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(writer, "tikv_grpc_msg_duration_seconds_count{type=\"kv_scan\"} %d\n", service.scans.Load())
 	})
-	if err := http.ListenAndServe(address, mux); err != nil {
-		fmt.Fprintf(os.Stderr, "cairn-tikv-dev: status at %s: %v\n", address, err)
-		os.Exit(1)
+	listener, err := options.security.listen(options.status, "http/1.1")
+	if err == nil {
+		err = http.Serve(listener, mux)
 	}
+	fmt.Fprintf(os.Stderr, "cairn-tikv-dev: status at %s: %v\n", options.status, err)
+	os.Exit(1)
+}
+
+// registrar adds to a store's registration what TiKV tells PD and unistore does not.
+type registrar struct {
+	pd.Client
+	status  string
+	started time.Time
+}
+
+func (r registrar) PutStore(ctx context.Context, store *metapb.Store) error {
+	whole := *store
+	whole.StatusAddress, whole.StartTimestamp = r.status, r.started.Unix()
+	return r.Client.PutStore(ctx, &whole)
 }
 
 type raftLogger struct{ *zap.SugaredLogger }
@@ -229,7 +236,9 @@ func openStore(options storeOptions, pdClient pd.Client) (*service, error) {
 			return nil, err
 		}
 	}
-	inner := raftstore.NewRaftInnerServer(conf, engines, raftConfig(conf, snapshots))
+	raftConf := raftConfig(conf, snapshots)
+	raftConf.Capacity = uint64(options.capacity)
+	inner := raftstore.NewRaftInnerServer(conf, engines, raftConf)
 	inner.Setup(pdClient)
 	router := inner.GetRaftstoreRouter()
 	store := tikv.NewMVCCStore(&conf.Config, bundle, root, safePoint, raftstore.NewDBWriter(conf, router), pdClient)

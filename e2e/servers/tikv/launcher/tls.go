@@ -1,8 +1,9 @@
 package main
 
-// Mutual TLS for a cluster that `up --tls` starts.
+// Mutual TLS, for a cluster that `up --tls` starts and for a store in a pod.
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -15,6 +16,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/resolver"
@@ -58,19 +60,71 @@ func writeCertificates(folder string) error {
 // allowedName is the common name in cert-allowed-cn. PD 8.1 takes only one.
 const allowedName = "cairn"
 
-// loadTLS gives the servers' configuration, for connections in both directions.
-func loadTLS(folder string) (*tls.Config, error) {
-	own, loading := tls.LoadX509KeyPair(filepath.Join(folder, "server.pem"), filepath.Join(folder, "server.key"))
-	authority, reading := os.ReadFile(filepath.Join(folder, "ca.pem"))
+// security names the files of a server. As in TiKV, each new connection reads them again.
+type security struct{ authority, certificate, key string }
+
+// securityIn gives the files that writeCertificates has made for the servers.
+func securityIn(folder string) *security {
+	return &security{filepath.Join(folder, "ca.pem"), filepath.Join(folder, "server.pem"), filepath.Join(folder, "server.key")}
+}
+
+// parseSecurity reads the section [security] of TiKV's configuration. Without TLS it gives nil.
+func parseSecurity(config string) (*security, error) {
+	var files security
+	fields := map[string]*string{"ca-path": &files.authority, "cert-path": &files.certificate, "key-path": &files.key}
+	var section string
+	for line := range strings.Lines(config) {
+		line = strings.TrimSpace(line)
+		name, value, _ := strings.Cut(line, "=")
+		if strings.HasPrefix(line, "[") {
+			section = line
+		} else if field := fields[strings.TrimSpace(name)]; field != nil && section == "[security]" {
+			*field = strings.Trim(value, ` "'`)
+		}
+	}
+	if files == (security{}) {
+		return nil, nil
+	}
+	if files.authority == "" || files.certificate == "" || files.key == "" {
+		return nil, errors.New("[security] needs all of ca-path, cert-path and key-path, or none")
+	}
+	return &files, nil
+}
+
+// load gives the configuration for connections in both directions.
+func (s *security) load() (*tls.Config, error) {
+	own, loading := tls.LoadX509KeyPair(s.certificate, s.key)
+	authority, reading := os.ReadFile(s.authority)
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(authority)
 	config := &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert}
 	return config, errors.Join(loading, reading)
 }
 
+// listen offers one application protocol. With nil for s, it listens without TLS.
+func (s *security) listen(address, protocol string) (net.Listener, error) {
+	if s == nil {
+		return net.Listen("tcp", address)
+	}
+	return tls.Listen("tcp", address, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		config, err := s.load()
+		config.NextProtos = []string{protocol}
+		return config, err
+	}})
+}
+
+func (s *security) dial(ctx context.Context, address, protocol string) (net.Conn, error) {
+	config, err := s.load()
+	if err != nil {
+		return nil, err
+	}
+	config.NextProtos = []string{protocol}
+	return (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+}
+
 // tunnels replaces gRPC's default resolver. Unistore dials PD and other stores without TLS, so each of its
 // connections is sent to a local port that adds TLS.
-type tunnels struct{ config *tls.Config }
+type tunnels struct{ security *security }
 
 func (tunnels) Scheme() string { return resolver.GetDefaultScheme() }
 
@@ -94,7 +148,7 @@ func (t tunnels) Build(target resolver.Target, client resolver.ClientConn, _ res
 
 func (t tunnels) forward(plain net.Conn, address string) {
 	defer plain.Close()
-	encrypted, err := tls.Dial("tcp", address, t.config)
+	encrypted, err := t.security.dial(context.Background(), address, "h2")
 	if err != nil {
 		return
 	}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"os/signal"
 	"syscall"
@@ -55,17 +54,18 @@ func up(options upOptions) error {
 	revive := make(chan os.Signal, 1)
 	signal.Notify(revive, syscall.SIGHUP)
 
-	s := &supervisor{layout: plan, options: options, placement: newPlacement(plan.pdEndpoints())}
+	var files *security
 	if plan.TLS {
 		if !plan.Formed {
 			err = writeCertificates(plan.path("tls"))
 		}
-		config, loading := loadTLS(plan.path("tls"))
+		files = securityIn(plan.path("tls"))
+		_, loading := files.load()
 		if err := errors.Join(err, loading); err != nil {
 			return err
 		}
-		s.placement.scheme, s.placement.client.Transport = "https", &http.Transport{TLSClientConfig: config}
 	}
+	s := &supervisor{layout: plan, options: options, placement: newPlacement(plan.pdEndpoints(), files)}
 	s.plan()
 	defer s.stop()
 	if err := s.form(ctx); err != nil {
