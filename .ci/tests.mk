@@ -73,6 +73,14 @@ ifndef SKIP_BUILD
 	@cargo build --workspace --locked --quiet --bins --tests
 endif
 
+# Builds only what images and users need. For the example, see `program`.
+DEBUG_PROGRAMS := cargo build --workspace --locked --example pay --bin cairn --bin cairn-operator --bin kubectl-cairn
+.PHONY: debug-programs
+debug-programs:
+ifndef SKIP_BUILD
+	@$(DEBUG_PROGRAMS)
+endif
+
 # Builds the test programs with `test = false`, so that CI lints them whichever suites it runs.
 .PHONY: long-tests
 long-tests:
@@ -107,8 +115,12 @@ lint-launcher: tikv-build
 	cd e2e/servers/tikv/launcher && CGO_ENABLED=0 GOWORK=off go vet -mod=readonly -trimpath .
 
 .PHONY: scenarios-build
-scenarios-build: $(if $(filter debug,$(PROFILE)),debug)
-	@$(if $(filter debug,$(PROFILE)),,cargo build --workspace --locked --profile $(PROFILE) --bin cairn-scenarios --bin cairn --bin kubectl-cairn)
+scenarios-build:
+ifneq ($(PROFILE),debug)
+	@cargo build --workspace --locked --profile $(PROFILE) --bin cairn-scenarios --bin cairn --bin kubectl-cairn
+else ifndef SKIP_BUILD
+	@$(DEBUG_PROGRAMS) --bin cairn-scenarios
+endif
 
 # Runs two scenarios on a cluster of its own that has only IPv6; SCENARIO= names others.
 .PHONY: e2e-ipv6

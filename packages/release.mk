@@ -8,10 +8,11 @@ RELEASE_FOLDER := $(TARGET)/release-$(VERSION)$(if $(filter dist,$(PROFILE)),,-$
 # Debug images for this machine take the programs of the tests.
 REUSES_DEBUG := $(if $(ARCH),,$(filter debug,$(PROFILE)))
 
-# Builds the images of validator and operator as OCI archives with their SBOMs, without Docker.
+# Builds the images of validator and operator as OCI archives with their SBOMs, without Docker. PROGRAMS=FOLDER also
+# writes their programs and the plugin there.
 .PHONY: images
-images: $(if $(REUSES_DEBUG),debug)
-	@images/build.py --out $(IMAGES) $(if $(ARCH),--arch $(ARCH)) \
+images: $(if $(REUSES_DEBUG),debug-programs)
+	@images/build.py --out $(IMAGES) $(if $(ARCH),--arch $(ARCH)) $(if $(PROGRAMS),--programs $(PROGRAMS)) \
 	  $(if $(REUSES_DEBUG),--built $(TARGET)/debug,--profile $(PROFILE))
 
 # Builds a Debian package with the command and a systemd unit.
@@ -31,7 +32,7 @@ krew:
 release-files:
 	@packages/version.py $(TAG) >/dev/null
 	@bash packages/settings.sh
-	@$(MAKE) --no-print-directory --silent $(if $(filter debug,$(PROFILE)),debug) kubernetes-build $(MDBOOK)
+	@$(MAKE) --no-print-directory --silent $(if $(filter debug,$(PROFILE)),debug-programs) kubernetes-build $(MDBOOK)
 	@packages/release.sh $(RELEASE_FOLDER) $(MDBOOK) $(if $(filter debug,$(PROFILE)),$(TARGET)/debug)
 
 .PHONY: release-folder

@@ -611,7 +611,8 @@ spec:
     - name: voting
       expression: "object.spec.validators.map(v, v.name in variables.fenced ? 0 : int(v.power)).sum() + variables.members.map(m, int(m.power)).sum()"
   validations:
-    - expression: variables.count == 0 || variables.count >= 4
+    # A founder has a genesisRef before it knows the other members.
+    - expression: variables.count == 0 || variables.count >= 4 || (has(object.spec.bootstrap.genesisRef) && variables.members.size() == 0)
       messageExpression: >-
         'NoByzantineTolerance f=0: a federation of ' + string(variables.count) + ' tolerates no validator that lies; 4 or more tolerate one'
     - expression: variables.count < 4 || variables.powers.all(p, p * 3 < variables.total)

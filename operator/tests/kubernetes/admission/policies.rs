@@ -69,6 +69,7 @@ fn federations_without_fault_tolerance_get_a_warning() {
     }
     for silent in [
         FOUR.to_owned(),
+        "validators: [{name: a}]\nbootstrap: {genesisRef: {name: founding}}".to_owned(),
         format!("{FOUR}\nfencedValidators: [a]"),
         format!("{FOUR}\nfencedValidators: [a, b]\nsuspend: true"),
         "validators: [{name: a, power: 3}, {name: b, power: 3}, {name: c, power: 2}, {name: d, power: 2}]".to_owned(),
