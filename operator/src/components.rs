@@ -5,6 +5,7 @@
 //! from these fields. The objects have [`LABEL_COMPONENT_OF`] instead of the cluster's label, so that the
 //! reconciliation of validators never sees them, in any version of the operator.
 
+pub mod chart_tikv;
 pub mod gateway;
 pub mod secrets;
 pub mod tikv;
@@ -124,6 +125,8 @@ pub enum Write {
     },
     /// Deletes an observed object, and in the background those that it owns.
     Delete(Target),
+    /// Deletes an observed object, and leaves those that it owns.
+    Orphan(Target),
 }
 
 /// An observed object. Its uid keeps a write from reaching a later object of the same name.
@@ -135,6 +138,19 @@ pub struct Target {
     pub name: String,
     /// Its uid.
     pub uid: String,
+}
+
+impl Write {
+    /// The object that is written. The uid is empty for an apply.
+    #[must_use]
+    pub fn target(&self) -> Target {
+        match self {
+            Self::Apply(object) => Target::of(object),
+            Self::Patch { target, .. } | Self::Delete(target) | Self::Orphan(target) => {
+                target.clone()
+            }
+        }
+    }
 }
 
 impl Target {

@@ -210,6 +210,27 @@ pub(crate) fn is_being_created(pod: &Pod) -> bool {
     matches!(reason, Some("ContainerCreating" | "PodInitializing"))
 }
 
+/// Why a pod of a component does not run, if its status has a reason. The exit codes are not those of a validator.
+pub(crate) fn pod_fault(pod: &Pod) -> Option<Explanation> {
+    let status = pod.status.as_ref()?;
+    let containers =
+        status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
+    let is_running = |container: &&ContainerStatus| {
+        container.state.as_ref().is_some_and(|state| state.running.is_some())
+    };
+    let mut waiting = containers.filter(|container| !(container.ready && is_running(container)));
+    let Some(mut fault) = waiting.find_map(container_fault) else {
+        return Health { pod: Some(pod), answer: None, refusal: None }.scheduling_fault();
+    };
+    if !matches!(
+        fault.reason,
+        Reason::ImagePullFailed | Reason::ContainerNotCreated | Reason::OutOfMemory
+    ) {
+        fault.reason = Reason::Crashed;
+    }
+    Some(fault)
+}
+
 /// The validator that leads the log. `None` if no validator reports that it leads, or if several do, which happens
 /// for a moment after an election.
 #[must_use]

@@ -37,7 +37,7 @@ pub(crate) use connection::client_url;
 pub use disruption::MissingVotes;
 pub(crate) use overrides::merge;
 pub(crate) use pod::{
-    container_port, customize, pod_security, probe, proxy_variables, restricted_container,
+    affinity, container_port, customize, pod_security, probe, proxy_variables, restricted_container,
 };
 pub(crate) use restore::restores_through;
 pub(crate) use validator::claim_spec;
@@ -145,7 +145,7 @@ fn owned_manifest(
 
 /// Argo CD takes an object without an owner for its own if `app.kubernetes.io/instance` is the name of an
 /// application, and prunes it.
-const NOT_PRUNED: [(&str, &str); 2] = [
+pub(crate) const NOT_PRUNED: [(&str, &str); 2] = [
     ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"),
     ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
 ];

@@ -2,6 +2,7 @@
 //! workers, the admin port, and shutdown. A process that does not lead keeps its caches up to date.
 
 mod backups;
+mod chart_tikv;
 pub mod command;
 mod components;
 mod context;
@@ -11,6 +12,7 @@ mod polling;
 pub(crate) mod queue;
 mod shards;
 mod unchanged;
+mod writer;
 
 use std::{
     future::Future,
@@ -217,12 +219,15 @@ impl Operator {
             metrics: self.metrics.clone(),
             settings: self.settings.clone(),
         };
+        let chart_tikv =
+            chart_tikv::run(self.client.clone(), self.metrics.clone(), self.settings.clone());
         let mut stopped = stopped;
         workers.spawn(async move {
             tokio::select! {
                 _ = stopped.wait_for(|stopped| *stopped) => {}
                 () = backups.run() => {}
                 () = shards => {}
+                () = chart_tikv => {}
                 () = components.run() => {}
             }
         });
@@ -277,7 +282,7 @@ async fn run_pass(name: &ClusterName, context: &Context, metrics: &Metrics) -> P
 }
 
 /// Listens for IPv4 and IPv6. Without IPv6 in the kernel, `[::]` stands for `0.0.0.0`.
-async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
+pub(crate) async fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     match TcpListener::bind(address).await {
         Err(_) if address.ip() == Ipv6Addr::UNSPECIFIED => {
             TcpListener::bind((Ipv4Addr::UNSPECIFIED, address.port())).await

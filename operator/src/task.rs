@@ -1,6 +1,8 @@
 //! `cairn-operator task`: what the pods of a ledger's components run. Each task has only the Secrets that its pod
 //! mounts. The flags are no interface: the operator writes them for its own image.
 
+mod tikv;
+
 use std::{error::Error, process::ExitCode};
 
 use clap::{Args, Subcommand};
@@ -13,7 +15,10 @@ pub struct Arguments {
 }
 
 #[derive(Debug, Subcommand)]
-enum Task {}
+enum Task {
+    /// Prepare or accompany a server of a managed TiKV
+    Tikv(tikv::Arguments),
+}
 
 impl Arguments {
     /// Runs the task, and returns the exit code of the process. The last line of a failure says why.
@@ -32,6 +37,8 @@ impl Arguments {
 
 impl Task {
     async fn run(self) -> Result<(), Box<dyn Error>> {
-        match self {}
+        match self {
+            Self::Tikv(arguments) => arguments.run().await,
+        }
     }
 }

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 0aba33340b160abbb7a4514f4ee3b423
+    cairndb.io/schema-hash: 8faad3ce37d35e757de28e12bab02f7f
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -4666,8 +4666,11 @@ spec:
                 description: The TiKV of spec.tikv.managed.
                 properties:
                   clusterId:
-                    description: PD's id of the cluster, once it has stores.
+                    description: PD's id of the cluster.
                     type: string
+                  ownsVolumes:
+                    description: Whether its volumes would be deleted with this object.
+                    type: boolean
                   pd:
                     default: ""
                     description: PDs that are healthy, and after a slash all.

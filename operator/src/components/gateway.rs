@@ -206,12 +206,7 @@ impl<'a> Gateway<'a> {
 fn converge(observed: &ObservedComponents<'_>, wanted: Vec<Value>) -> Vec<Write> {
     let mut writes = observed.converge(Component::Gateway, wanted);
     if of_chart(observed, kinds::SERVICE).is_some() {
-        writes.retain(|write| match write {
-            Write::Apply(object) => object["kind"] != kinds::SERVICE.kind,
-            Write::Patch { target, .. } | Write::Delete(target) => {
-                target.kind != kinds::SERVICE.kind
-            }
-        });
+        writes.retain(|write| write.target().kind != kinds::SERVICE.kind);
     }
     writes
 }

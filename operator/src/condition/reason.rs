@@ -259,8 +259,12 @@ reasons! {
     RetentionNotInForce,
     /// The volume with the keys of a validator is missing.
     VolumeLost,
-    /// The claim of a validator is being deleted.
+    /// The claim of a validator, a PD or a store is being deleted.
     VolumeTerminating,
+    /// A server of the managed TiKV is not up, or a region lacks a replica.
+    TikvNotWhole,
+    /// The spec has no managed TiKV any more, and validators may still have blocks in it.
+    TikvInUse,
     /// A volume has the data of another chain.
     VolumeForeignChain,
     /// A volume has too little space left.

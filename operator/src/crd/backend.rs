@@ -150,7 +150,19 @@ impl TikvSpec {
     /// Where the ledger's keys are in this TiKV cluster.
     #[must_use]
     pub fn key_range(&self) -> KeyRange<'_> {
-        KeyRange { keyspace: self.keyspace.as_deref(), prefix: &self.key_prefix }
+        KeyRange {
+            keyspace: self.keyspace.as_deref(),
+            prefix: &self.key_prefix,
+            managed_for: self.managed_for(),
+        }
+    }
+
+    /// The ledger whose managed TiKV this connects to. Any other addresses may be new names of one TiKV.
+    fn managed_for(&self) -> Option<&str> {
+        let mut labels = self.pd_endpoints.first()?.split('.');
+        let (pod, service) = labels.next().zip(labels.next())?;
+        let ledger = service.strip_suffix("-tikv-pd").filter(|_| pod.starts_with(service))?;
+        (self.tls.as_ref()?.secret_name.strip_suffix("-tikv-client")? == ledger).then_some(ledger)
     }
 }
 
@@ -159,12 +171,14 @@ impl TikvSpec {
 pub struct KeyRange<'a> {
     keyspace: Option<&'a str>,
     prefix: &'a str,
+    managed_for: Option<&'a str>,
 }
 
 impl fmt::Display for KeyRange<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the prefix {}", self.prefix)?;
-        self.keyspace.map_or(Ok(()), |name| write!(f, " of the keyspace {name}"))
+        self.keyspace.map_or(Ok(()), |name| write!(f, " of the keyspace {name}"))?;
+        self.managed_for.map_or(Ok(()), |_| write!(f, " in the managed TiKV"))
     }
 }
 

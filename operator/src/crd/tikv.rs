@@ -91,9 +91,12 @@ pub struct TikvStatus {
     /// Whether it works as the spec describes.
     #[serde(default)]
     pub state: ComponentState,
-    /// PD's id of the cluster, once it has stores.
+    /// PD's id of the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
+    /// Whether its volumes would be deleted with this object.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub owns_volumes: bool,
     /// PDs that are healthy, and after a slash all.
     #[serde(default)]
     pub pd: String,

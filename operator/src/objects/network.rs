@@ -25,7 +25,7 @@ use crate::{
 
 /// The default port of TiKV's stores. Validators get the stores' addresses from PD, and the
 /// operator does not know them: stores with other ports need a further policy.
-const PORT_TIKV: u16 = 20160;
+pub(crate) const PORT_TIKV: u16 = 20160;
 
 /// Ports of DNS; the second is that of the pods behind OpenShift's DNS Service. Policies apply to
 /// the port of the pod, not of the Service.
@@ -142,6 +142,11 @@ pub(crate) fn scrapers(
     };
     let usual = LabelSelector { match_expressions: Some(vec![usual]), ..default() };
     vec![application("prometheus", usual)]
+}
+
+/// A Prometheus in the policy's own namespace, such as that of the chart.
+pub(crate) fn local_prometheus() -> NetworkPolicyPeer {
+    pods(string_map([(LABEL_NAME, "prometheus")]))
 }
 
 /// The pods of an application in these namespaces.

@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::{
     api::core::v1::{
-        ConfigMap, ConfigMapVolumeSource, EmptyDirVolumeSource, EnvFromSource, EnvVar, KeyToPath,
-        LocalObjectReference, PersistentVolumeClaimVolumeSource, SecretEnvSource,
+        ConfigMap, ConfigMapVolumeSource, DownwardAPIVolumeFile, DownwardAPIVolumeSource,
+        EmptyDirVolumeSource, EnvFromSource, EnvVar, KeyToPath, LocalObjectReference,
+        ObjectFieldSelector, PersistentVolumeClaimVolumeSource, SecretEnvSource,
         SecretVolumeSource, Volume, VolumeMount,
     },
     apimachinery::pkg::{
@@ -128,6 +129,17 @@ pub(crate) fn secret_volume(name: &str, secret: &str, items: Option<Vec<KeyToPat
     let default_mode = Some(SECRET_MODE);
     let source = SecretVolumeSource { secret_name, default_mode, items, ..default() };
     Volume { name: name.into(), secret: Some(source), ..default() }
+}
+
+/// The volume has one of the pod's own annotations, as the file `path`.
+pub(crate) fn annotation_volume(name: &str, annotation: &str, path: &str) -> Volume {
+    let field = ObjectFieldSelector {
+        field_path: format!("metadata.annotations['{annotation}']"),
+        ..default()
+    };
+    let file = DownwardAPIVolumeFile { path: path.into(), field_ref: Some(field), ..default() };
+    let source = DownwardAPIVolumeSource { items: Some(vec![file]), ..default() };
+    Volume { name: name.into(), downward_api: Some(source), ..default() }
 }
 
 /// The `items` of a volume that has one key, as the file `path`.

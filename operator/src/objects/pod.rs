@@ -70,7 +70,11 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
     let mut metadata = metadata(checked, name.labels(Some(&validator.name)), &config);
     let mut pod = PodSpec {
         service_account_name: Some(name.validator(&validator.name)),
-        affinity: affinity(checked, spec.availability.anti_affinity, name.selector()),
+        affinity: affinity(
+            spec.availability.anti_affinity,
+            &spec.availability.topology_key,
+            name.selector(),
+        ),
         topology_spread_constraints: spread(checked, &name.selector()),
         ..common_spec(checked, validator, volumes(checked, validator))
     };
@@ -361,12 +365,12 @@ fn pull_secrets(checked: &Checked, validator: &ValidatorSpec) -> Option<Vec<Loca
 }
 
 /// Keeps the pods with these labels on different nodes.
-pub(super) fn affinity(
-    checked: &Checked,
+pub(crate) fn affinity(
     anti_affinity: AntiAffinity,
+    topology_key: &str,
     pods: StringMap,
 ) -> Option<Affinity> {
-    let topology_key = checked.spec.availability.topology_key.clone();
+    let topology_key = topology_key.to_owned();
     let term = PodAffinityTerm { label_selector: Some(selector(pods)), topology_key, ..default() };
     let mut rules = PodAntiAffinity::default();
     match anti_affinity {

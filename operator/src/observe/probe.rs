@@ -143,10 +143,7 @@ fn federation_ahead_seconds(status: &Response) -> i64 {
 /// Sends all requests on one connection, and closes it: the validator would close an idle one
 /// before the next pass.
 async fn fetch(address: SocketAddr, with_genesis: bool) -> Result<Responses, ProbeError> {
-    let stream = TcpStream::connect(address).await;
-    let stream =
-        stream.map_err(|error| ProbeError::Transport(format!("cannot connect: {error}")))?;
-    let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
+    let (mut sender, connection) = handshake(connect(address).await?).await?;
     let requests = async move {
         let status = get(&mut sender, address, "/status").await?;
         let identity = get(&mut sender, address, "/identity").await?.body;
@@ -161,6 +158,28 @@ async fn fetch(address: SocketAddr, with_genesis: bool) -> Result<Responses, Pro
     // If the connection fails, the pending request returns the error.
     let (responses, _) = tokio::join!(requests, connection);
     responses
+}
+
+/// Requests one page of JSON from the admin port of a component's pod.
+pub(crate) async fn fetch_page<T: DeserializeOwned>(
+    address: SocketAddr,
+    path: &'static str,
+    timeout: Duration,
+) -> Result<T, ProbeError> {
+    let exchange = async {
+        let (mut sender, connection) = handshake(connect(address).await?).await?;
+        let (response, _) =
+            tokio::join!(async move { get(&mut sender, address, path).await }, connection);
+        parse(response?.body)
+    };
+    tokio::time::timeout(timeout, exchange).await.map_err(|_| ProbeError::Timeout(timeout))?
+}
+
+async fn connect(address: SocketAddr) -> Result<TokioIo<TcpStream>, ProbeError> {
+    let stream = TcpStream::connect(address).await;
+    stream
+        .map(TokioIo::new)
+        .map_err(|error| ProbeError::Transport(format!("cannot connect: {error}")))
 }
 
 async fn get(

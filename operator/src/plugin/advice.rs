@@ -112,6 +112,9 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::SinkBehind,            "nothing during the first load; otherwise its target is too slow"),
     (Reason::SinkFailing,           "repair the target or its Secret, or open its port with spec.observers.egressPorts; the sink retries by itself"),
     (Reason::SinkStopped,           "do what the message says, then: kubectl delete pod LEDGER-observers-0"),
+    // TiKV.
+    (Reason::TikvNotWhole,          "nothing, unless it stays: kubectl describe pods --selector app.kubernetes.io/name=cairn-tikv"),
+    (Reason::TikvInUse,             "nothing: TiKV goes when the validators have copied their blocks"),
     // The gateway.
     (Reason::GatewayStarting,       "nothing, unless it stays: kubectl describe pods --selector app.kubernetes.io/name=cairn-gateway"),
     (Reason::GatewayFailing,        "correct spec.gateway or its Secret, as the message says; pods that work go on serving"),

@@ -68,6 +68,7 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Finding {
 pub(super) fn owns_volumes(input: &ReportInput<'_>) -> bool {
     input.cluster.spec.storage.retention.when_deleted == Retention::Delete
         || !wrongly_owned(input.cluster, input.observed).is_empty()
+        || input.cluster.status.iter().flat_map(|status| &status.tikv).any(|tikv| tikv.owns_volumes)
 }
 
 /// Names what would be deleted with the cluster in spite of `Retain`. A pass reports only after it has tried to

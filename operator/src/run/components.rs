@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use futures_util::{StreamExt, stream};
 use kube::{
     Api, Client, Resource, ResourceExt,
-    api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams, Preconditions},
+    api::{ListParams, Patch, PatchParams},
     core::ApiResource,
 };
 use serde_json::{Value, json};
@@ -15,7 +15,8 @@ use tracing::{info, warn};
 
 use super::{
     Settings,
-    namespaces::{NamespaceChanges, api},
+    namespaces::NamespaceChanges,
+    writer::{MANAGER, Writer, kind_names},
 };
 use crate::{
     clock,
@@ -24,14 +25,12 @@ use crate::{
     },
     condition::Reason,
     crd::{BlockchainCluster, COMPONENT_FIELDS, ComponentState},
-    manifest::{KindNames, annotated},
+    manifest::KindNames,
     metrics::Metrics,
     names::{ClusterName, LABEL_CLUSTER, LABEL_COMPONENT_OF, selector_text},
-    observe::cache::Cache,
+    observe::{cache::Cache, probe::fetch_page},
 };
 
-/// The field manager of the components' objects, and of their fields in the status.
-const MANAGER: &str = "cairn-operator-components";
 /// The pause between passes while a component is not ready. PD's answers change without an event.
 const BUSY_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -105,8 +104,13 @@ impl ComponentPass<'_> {
             return Ok(true);
         };
         let observed = self.observe(&cluster).await?;
+        let unretained = self.carry_out(&observed, &tikv::retention_writes(&observed)).await?;
         let secrets = secrets::plan(&observed);
-        let tikv = tikv::plan(&observed);
+        let view = self.ask_pd(&observed).await;
+        let mut tikv = tikv::plan(&observed, view.as_ref().map_err(String::as_str));
+        if let Some((status, refused)) = tikv.status.as_mut().zip(unretained) {
+            status.state = refused;
+        }
         let gateway = gateway::plan(&observed);
         let plans = [
             (secrets.writes, json!(secrets.status)),
@@ -148,7 +152,7 @@ impl ComponentPass<'_> {
         let labelled =
             |label| ListParams::default().labels(&format!("{label}={}", self.ledger.name));
         for kind in kinds::ALL {
-            match self.list(kind, &labelled(LABEL_COMPONENT_OF)).await {
+            match self.writer().list(kind, &labelled(LABEL_COMPONENT_OF)).await {
                 Ok(objects) => observed.objects.extend(objects),
                 Err(kube::Error::Api(answer))
                     if answer.code == 404 && kind.kind == kinds::POD_MONITOR.kind =>
@@ -164,13 +168,25 @@ impl ComponentPass<'_> {
             let shared = selector_text(&gateway::shared_labels(self.ledger));
             let of_chart = ListParams::default().labels(&format!("{shared},!{LABEL_COMPONENT_OF}"));
             for kind in [kinds::SERVICE, kinds::DEPLOYMENT] {
-                observed.objects.extend(self.list(kind, &of_chart).await?);
+                observed.objects.extend(self.writer().list(kind, &of_chart).await?);
             }
         }
         for kind in [kinds::CONFIG_MAP, kinds::CLAIM, kinds::POD] {
-            observed.node_objects.extend(self.list(kind, &labelled(LABEL_CLUSTER)).await?);
+            observed.node_objects.extend(self.writer().list(kind, &labelled(LABEL_CLUSTER)).await?);
         }
         Ok(observed)
+    }
+
+    /// What PD knows, from the first sidecar that has an answer, or why the first has none.
+    async fn ask_pd(&self, observed: &ObservedComponents<'_>) -> Result<tikv::PdView, String> {
+        let mut first_error = None;
+        for address in tikv::sidecar_addresses(observed) {
+            match fetch_page(address, "/pd", self.settings.probe_timeout).await {
+                Ok(view) => return Ok(view),
+                Err(error) => first_error = first_error.or(Some(error.to_string())),
+            }
+        }
+        Err(first_error.unwrap_or_else(|| "no pod has an address yet".into()))
     }
 
     /// Returns the first refusal of the API server. The other writes are sent nevertheless.
@@ -181,19 +197,15 @@ impl ComponentPass<'_> {
     ) -> Result<Option<ComponentState>, kube::Error> {
         let mut refused = None;
         for write in writes {
-            let Target { kind, name, .. } = match write {
-                Write::Apply(object) => Target::of(object),
-                Write::Patch { target, .. } | Write::Delete(target) => target.clone(),
-            };
-            let names = kinds::ALL.into_iter().find(|names| names.kind == kind);
-            let names = names.expect("planners write only kinds that are observed");
+            let Target { kind, name, .. } = write.target();
+            let names = kind_names(&kind);
             let is_new =
                 matches!(write, Write::Apply(_)) && observed.object(names, &name).is_none();
             let sent = async {
                 if is_new && self.is_taken(names, &name).await? {
                     return Ok(false);
                 }
-                self.send(names, write).await.map(|()| true)
+                self.writer().send(write).await.map(|()| true)
             };
             match sent.await {
                 Ok(true) => {
@@ -219,39 +231,10 @@ impl ComponentPass<'_> {
     /// Whether an object exists that is not one of this ledger's components.
     async fn is_taken(&self, kind: KindNames, name: &str) -> Result<bool, kube::Error> {
         let named = ListParams::default().fields(&format!("metadata.name={name}"));
-        let objects = self.list(kind, &named).await?;
+        let objects = self.writer().list(kind, &named).await?;
         Ok(objects
             .iter()
             .any(|object| object["metadata"]["labels"][LABEL_COMPONENT_OF] != *self.ledger.name))
-    }
-
-    async fn send(&self, kind: KindNames, write: &Write) -> Result<(), kube::Error> {
-        let api = self.api(kind);
-        match write {
-            Write::Apply(object) => {
-                let parameters = PatchParams::apply(MANAGER).force();
-                api.patch(&Target::of(object).name, &parameters, &Patch::Apply(annotated(object)))
-                    .await?;
-            }
-            Write::Patch { target, fields } => {
-                let mut fields = fields.clone();
-                fields["metadata"]["uid"] = target.uid.as_str().into();
-                let parameters =
-                    PatchParams { field_manager: Some(MANAGER.into()), ..PatchParams::default() };
-                api.patch(&target.name, &parameters, &Patch::Merge(fields)).await?;
-            }
-            Write::Delete(target) => {
-                let same = Preconditions { uid: Some(target.uid.clone()), resource_version: None };
-                match api
-                    .delete(&target.name, &DeleteParams::background().preconditions(same))
-                    .await
-                {
-                    Err(kube::Error::Api(answer)) if answer.code == 404 => {}
-                    deleted => drop(deleted?),
-                }
-            }
-        }
-        Ok(())
     }
 
     /// Writes the components' fields of the status, if they have changed.
@@ -272,22 +255,8 @@ impl ComponentPass<'_> {
         self.clusters().patch_status(&self.ledger.name, &parameters, &patch).await.map(drop)
     }
 
-    async fn list(
-        &self,
-        kind: KindNames,
-        parameters: &ListParams,
-    ) -> Result<Vec<Value>, kube::Error> {
-        let with_kind = |object| {
-            let mut object = json!(object);
-            object["apiVersion"] = kind.api_version.into();
-            object["kind"] = kind.kind.into();
-            object
-        };
-        Ok(self.api(kind).list(parameters).await?.into_iter().map(with_kind).collect())
-    }
-
-    fn api(&self, kind: KindNames) -> Api<DynamicObject> {
-        api(self.client, &kind.api_resource(), Some(&self.ledger.namespace))
+    fn writer(&self) -> Writer<'_> {
+        Writer { client: self.client, namespace: &self.ledger.namespace }
     }
 
     fn clusters(&self) -> Api<BlockchainCluster> {

@@ -389,8 +389,8 @@ async fn admin(
     }
 }
 
-/// A free address of this machine, and its admin port.
-async fn listen() -> (Ipv4Addr, tokio::net::TcpListener) {
+/// An address of this machine at which this port was free.
+pub(crate) async fn listen(port: u16) -> (Ipv4Addr, tokio::net::TcpListener) {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     loop {
         let n = NEXT.fetch_add(1, Ordering::Relaxed);
@@ -401,7 +401,7 @@ async fn listen() -> (Ipv4Addr, tokio::net::TcpListener) {
             (n / 250 % 250) as u8,
             (n % 250 + 1) as u8,
         );
-        if let Ok(listener) = tokio::net::TcpListener::bind((address, PORT)).await {
+        if let Ok(listener) = tokio::net::TcpListener::bind((address, port)).await {
             return (address, listener);
         }
     }

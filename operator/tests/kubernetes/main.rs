@@ -27,6 +27,7 @@ mod scenarios;
 mod series;
 mod servers;
 mod shards;
+mod tikv;
 mod volumes;
 mod watched;
 mod webhook;

@@ -56,7 +56,9 @@ impl World {
                     self.objects.push(annotated(object));
                 }
                 Write::Patch { target, fields } => merge(self.object(&target.kind), fields),
-                Write::Delete(target) => self.objects.retain(|live| Target::of(live) != *target),
+                Write::Delete(target) | Write::Orphan(target) => {
+                    self.objects.retain(|live| Target::of(live) != *target)
+                }
             }
         }
         self.cluster["status"]["gateway"] = json!(status);

@@ -43,7 +43,11 @@ pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
     };
     let mut pod = PodSpec {
         service_account_name: Some(name.observers()),
-        affinity: pod::affinity(checked, anti_affinity, name.observer_selector()),
+        affinity: pod::affinity(
+            anti_affinity,
+            &checked.spec.availability.topology_key,
+            name.observer_selector(),
+        ),
         topology_spread_constraints: pod::spread(checked, &name.observer_selector()),
         ..pod::common_spec(checked, &settings, volumes(checked, observers, &sinks))
     };

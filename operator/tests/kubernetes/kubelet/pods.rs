@@ -65,7 +65,7 @@ impl Inner {
 
     async fn start(self: &Arc<Self>, pod: &Pod, claim: &PersistentVolumeClaim, image: String) {
         let uid = pod.uid().unwrap();
-        let (address, listener) = listen().await;
+        let (address, listener) = listen(super::PORT).await;
         let label = |key: &str| pod.labels().get(key).cloned().unwrap_or_default();
         let claim = claim.uid().unwrap();
         let node = Node {

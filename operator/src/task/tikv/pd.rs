@@ -1,0 +1,233 @@
+//! A client of PD's HTTP API. It reads its certificate for each request, so a renewed one is used at once.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use cairn_base::http;
+use serde::{Deserialize, de::DeserializeOwned};
+use ureq::{
+    http::{Method, Request},
+    tls::{ClientCert, PrivateKey, RootCerts, TlsConfig},
+};
+
+use crate::{
+    components::tikv::{PdMember, PdView, Store, StoreState},
+    quantity,
+};
+
+/// PD itself waits 3 s for each member that does not answer.
+const TIMEOUT: Duration = Duration::from_secs(8);
+/// The largest answer: the regions of a store take about 1 KiB each, and each has 256 MiB of data.
+const ANSWER_BYTES_MAX: u64 = 64 << 20;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PdError {
+    #[error("cannot read the certificates in {0}: {1}")]
+    Certificates(PathBuf, Box<dyn std::error::Error + Send + Sync>),
+    #[error("{0}: {1}")]
+    Transport(String, ureq::Error),
+    #[error("{0} answered {1}: {2:.300}")]
+    Refused(String, u16, String),
+    #[error("PD's answer for {0} is invalid: {1}")]
+    Invalid(String, serde_json::Error),
+}
+
+/// The answer of `members`.
+#[derive(Debug, Deserialize)]
+pub(super) struct Members {
+    pub(super) header: Header,
+    pub(super) members: Vec<Member>,
+    #[serde(default)]
+    leader: Member,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Header {
+    pub(super) cluster_id: u64,
+}
+
+/// A PD. One that has joined and never started has no name, and one that has never started no client URLs.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Member {
+    pub(super) name: String,
+    pub(super) member_id: u64,
+    pub(super) peer_urls: Vec<String>,
+    pub(super) client_urls: Vec<String>,
+    /// Only in the answer of `health`.
+    health: bool,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Regions {
+    count: u64,
+    regions: Option<Vec<Region>>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Region {
+    #[serde(default)]
+    pub(super) peers: Vec<Peer>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Peer {
+    pub(super) store_id: u64,
+    #[serde(default)]
+    pub(super) is_learner: bool,
+}
+
+/// Some PDs of one cluster. Each passes a request on to the leader.
+#[derive(Clone, Debug)]
+pub(super) struct Pd {
+    endpoints: Vec<String>,
+    /// The folder of the certificates. Only tests have none.
+    tls: Option<PathBuf>,
+}
+
+impl Pd {
+    pub(super) fn new(endpoints: Vec<String>, tls: Option<PathBuf>) -> Self {
+        assert!(!endpoints.is_empty(), "a PD cluster has several members");
+        Self { endpoints, tls }
+    }
+
+    pub(super) fn members(&self) -> Result<Members, PdError> {
+        self.get("members")
+    }
+
+    pub(super) fn remove_member(&self, id: u64) -> Result<(), PdError> {
+        self.send(&Method::DELETE, &format!("members/id/{id}")).map(drop)
+    }
+
+    /// All stores but those that are gone for good.
+    pub(super) fn stores(&self) -> Result<Vec<Store>, PdError> {
+        #[derive(Deserialize)]
+        struct Status {
+            raft_bootstrap_time: Option<String>,
+        }
+        #[derive(Deserialize)]
+        struct Stores {
+            stores: Option<Vec<serde_json::Value>>,
+        }
+        // Until the first store has come, PD has the zero of Go's time here, and fails the request for stores.
+        let status: Status = self.get("cluster/status")?;
+        if status.raft_bootstrap_time.is_none_or(|time| time.starts_with("0001-")) {
+            return Ok(vec![]);
+        }
+        Ok(self.get::<Stores>("stores")?.stores.iter().flatten().filter_map(parse_store).collect())
+    }
+
+    pub(super) fn regions_of(&self, store: u64) -> Result<Vec<Region>, PdError> {
+        Ok(self.get::<Regions>(&format!("regions/store/{store}"))?.regions.unwrap_or_default())
+    }
+
+    /// Tells PD that the data of a store is destroyed. It then lets another store have the address, and restores the
+    /// replicas there. This cannot be undone.
+    pub(super) fn retire_store(&self, id: u64) -> Result<(), PdError> {
+        self.send(&Method::DELETE, &format!("store/{id}?force=true")).map(drop)
+    }
+
+    pub(super) fn view(&self) -> Result<PdView, PdError> {
+        let Members { header, leader, .. } = self.members()?;
+        let member = |member: Member| PdMember {
+            leads: member.member_id == leader.member_id,
+            is_healthy: member.health,
+            name: member.name,
+        };
+        let members = self.get::<Vec<Member>>("health")?.into_iter().map(member).collect();
+        let stores = self.stores()?;
+        let mut region_faults = 0;
+        if !stores.is_empty() {
+            for fault in ["miss-peer", "down-peer", "pending-peer"] {
+                region_faults += self.get::<Regions>(&format!("regions/check/{fault}"))?.count;
+            }
+        }
+        Ok(PdView { cluster_id: header.cluster_id.to_string(), members, stores, region_faults })
+    }
+
+    fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, PdError> {
+        serde_json::from_str(&self.send(&Method::GET, path)?)
+            .map_err(|error| PdError::Invalid(path.into(), error))
+    }
+
+    /// Asks one PD after the other, until one has answered with success.
+    fn send(&self, method: &Method, path: &str) -> Result<String, PdError> {
+        let path = format!("/pd/api/v1/{path}");
+        let mut answers = self
+            .endpoints
+            .iter()
+            .map(|endpoint| request(method, endpoint, &path, self.tls.as_deref()));
+        let first = answers.next().expect("there is an endpoint");
+        first.or_else(|error| answers.find(Result::is_ok).unwrap_or(Err(error)))
+    }
+}
+
+fn parse_store(entry: &serde_json::Value) -> Option<Store> {
+    let state = match entry["store"]["state_name"].as_str()? {
+        "Up" => StoreState::Up,
+        "Offline" => StoreState::Leaving,
+        "Tombstone" => return None,
+        _ => StoreState::Silent,
+    };
+    // PD writes sizes such as "4.75GiB" and "0B".
+    let size = |field: &str| quantity::bytes(entry["status"][field].as_str()?.strip_suffix('B')?);
+    Some(Store {
+        id: entry["store"]["id"].as_u64()?,
+        name: pod_of(entry["store"]["address"].as_str()?).to_owned(),
+        state,
+        capacity: size("capacity").unwrap_or(0),
+        available: size("available").unwrap_or(0),
+    })
+}
+
+/// The pod in an address such as `POD.SERVICE.NAMESPACE.svc:PORT`. An IP address stays whole.
+pub(super) fn pod_of(address: &str) -> &str {
+    if address.parse::<std::net::SocketAddr>().is_ok() {
+        return address;
+    }
+    address.split('.').next().unwrap_or(address)
+}
+
+/// The body of a server's answer, if its status is 200.
+pub(super) fn request(
+    method: &Method,
+    endpoint: &str,
+    path: &str,
+    tls: Option<&Path>,
+) -> Result<String, PdError> {
+    let (scheme, config) = match tls {
+        Some(folder) => (
+            "https",
+            read_certificates(folder)
+                .map_err(|error| PdError::Certificates(folder.into(), error))?,
+        ),
+        None => ("http", http::tls(None)),
+    };
+    let url = format!("{scheme}://{endpoint}{path}");
+    let agent = http::admin_settings(config, TIMEOUT).build().new_agent();
+    let exchange = || {
+        let mut response = agent.run(Request::builder().method(method).uri(&url).body(())?)?;
+        let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_string()?;
+        Ok((response.status().as_u16(), body))
+    };
+    match exchange() {
+        Ok((200, body)) => Ok(body),
+        Ok((status, body)) => Err(PdError::Refused(url, status, body.trim().to_owned())),
+        Err(error) => Err(PdError::Transport(url, error)),
+    }
+}
+
+fn read_certificates(folder: &Path) -> Result<TlsConfig, Box<dyn std::error::Error + Send + Sync>> {
+    let authorities = http::read_authorities(&folder.join("ca.crt"))?;
+    let chain = http::read_authorities(&folder.join("tls.crt"))?;
+    let key = PrivateKey::from_pem(&fs::read(folder.join("tls.key"))?)?;
+    let own = ClientCert::new_with_certs(&chain, key);
+    Ok(TlsConfig::builder()
+        .root_certs(RootCerts::new_with_certs(&authorities))
+        .client_cert(Some(own))
+        .build())
+}

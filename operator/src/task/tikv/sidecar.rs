@@ -1,0 +1,181 @@
+//! The sidecar of a PD or a store. It asks PD at an interval, so no reader can load PD or wait for it.
+//!
+//! | path | answer |
+//! |---|---|
+//! | `/readyz` | 200 if the server answers, and PD says that it works |
+//! | `/pd` | a [`PdView`], in a PD's pod |
+//! | `/metrics` | that view as series, in a PD's pod |
+//! | `/server/metrics` | the server's own metrics |
+
+use std::{
+    io,
+    net::{Ipv6Addr, SocketAddr},
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
+
+use axum::{
+    Json, Router,
+    extract::State,
+    http::{Method, StatusCode, header},
+    response::IntoResponse,
+    routing::get,
+};
+use clap::{Args, ValueEnum};
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    sync::watch,
+    task::spawn_blocking,
+};
+
+use super::pd::{Pd, request};
+use crate::{
+    components::tikv::{PdView, StoreState},
+    metrics::{Format, TikvMetrics},
+    names::PORT_TIKV_ADMIN,
+    run::bind,
+};
+
+const INTERVAL: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Args)]
+pub(super) struct Arguments {
+    #[arg(long)]
+    role: Role,
+    /// Where the server of this pod has its metrics, as host:port
+    #[arg(long)]
+    server: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Role {
+    Pd,
+    Store,
+}
+
+/// The result of the last questions.
+#[derive(Clone, Debug)]
+struct Report {
+    /// Why the server is not ready.
+    readiness: Result<(), String>,
+    view: Result<PdView, String>,
+}
+
+struct Sidecar {
+    name: String,
+    role: Role,
+    server: String,
+    pd: Pd,
+    tls: PathBuf,
+    report: watch::Sender<Report>,
+}
+
+type Answer<T> = Result<T, (StatusCode, String)>;
+
+impl Arguments {
+    /// Serves until SIGTERM.
+    pub(super) async fn run(self, name: String, pd: Pd, tls: PathBuf) -> io::Result<()> {
+        let mut terminate = signal(SignalKind::terminate())?;
+        let Self { role, server } = self;
+        // A PD is ready only if requests to itself are answered.
+        let pd =
+            if role == Role::Pd { Pd::new(vec![server.clone()], Some(tls.clone())) } else { pd };
+        let starting = Report { readiness: Err("starting".into()), view: Err("starting".into()) };
+        let sidecar =
+            Arc::new(Sidecar { name, role, server, pd, tls, report: watch::Sender::new(starting) });
+        let asker = sidecar.clone();
+        let ask = async move {
+            loop {
+                let asker = asker.clone();
+                spawn_blocking(move || asker.report.send_replace(asker.ask())).await?;
+                tokio::time::sleep(INTERVAL).await;
+            }
+        };
+        let router = Router::new()
+            .route("/readyz", get(readiness))
+            .route("/pd", get(view))
+            .route("/metrics", get(metrics))
+            .route("/server/metrics", get(server_metrics))
+            .with_state(sidecar);
+        let listener = bind(SocketAddr::from((Ipv6Addr::UNSPECIFIED, PORT_TIKV_ADMIN))).await?;
+        tokio::select! {
+            ended = axum::serve(listener, router).into_future() => ended,
+            ended = ask => ended,
+            _ = terminate.recv() => Ok(()),
+        }
+    }
+}
+
+impl Sidecar {
+    fn ask(&self) -> Report {
+        if self.role == Role::Store {
+            return Report { readiness: self.check_store(), view: Err("this is no PD".into()) };
+        }
+        let view = self.pd.view().map_err(|error| error.to_string());
+        let readiness = view.as_ref().map_err(String::clone).and_then(|view| {
+            let is_healthy =
+                view.members.iter().any(|member| member.name == self.name && member.is_healthy);
+            if is_healthy { Ok(()) } else { Err("PD's leader does not reach this member".into()) }
+        });
+        Report { readiness, view }
+    }
+
+    fn check_store(&self) -> Result<(), String> {
+        self.ask_server("/status")?;
+        let stores = self.pd.stores().map_err(|error| error.to_string())?;
+        let is_up =
+            stores.iter().any(|store| store.name == self.name && store.state == StoreState::Up);
+        if is_up { Ok(()) } else { Err("PD does not hear from this store".into()) }
+    }
+
+    fn ask_server(&self, path: &str) -> Result<String, String> {
+        request(&Method::GET, &self.server, path, Some(&self.tls))
+            .map_err(|error| error.to_string())
+    }
+}
+
+fn unavailable(why: String) -> (StatusCode, String) {
+    (StatusCode::SERVICE_UNAVAILABLE, why)
+}
+
+async fn readiness(State(sidecar): State<Arc<Sidecar>>) -> Answer<&'static str> {
+    sidecar.report.borrow().readiness.clone().map(|()| "ok\n").map_err(unavailable)
+}
+
+async fn view(State(sidecar): State<Arc<Sidecar>>) -> Answer<Json<PdView>> {
+    sidecar.report.borrow().view.clone().map(Json).map_err(unavailable)
+}
+
+async fn metrics(State(sidecar): State<Arc<Sidecar>>) -> impl IntoResponse {
+    let metrics = TikvMetrics::new();
+    match &sidecar.report.borrow().view {
+        Ok(view) => record(&metrics, view),
+        Err(_) if sidecar.role == Role::Pd => {
+            metrics.pd_up.with_label_values(&[&sidecar.name]).set(0)
+        }
+        Err(_) => {}
+    }
+    let format = Format::asked_for("");
+    ([(header::CONTENT_TYPE, format.content_type())], metrics.page(format))
+}
+
+fn record(metrics: &TikvMetrics, view: &PdView) {
+    for member in view.members.iter().filter(|member| !member.name.is_empty()) {
+        metrics.pd_up.with_label_values(&[&member.name]).set(member.is_healthy.into());
+    }
+    let signed = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
+    for store in view.stores.iter().filter(|store| store.state != StoreState::Leaving) {
+        let name = [&store.name];
+        metrics.store_up.with_label_values(&name).set((store.state == StoreState::Up).into());
+        if store.capacity > 0 {
+            metrics.store_capacity.with_label_values(&name).set(signed(store.capacity));
+            metrics.store_available.with_label_values(&name).set(signed(store.available));
+        }
+    }
+}
+
+async fn server_metrics(State(sidecar): State<Arc<Sidecar>>) -> Answer<String> {
+    let answer = spawn_blocking(move || sidecar.ask_server("/metrics")).await;
+    answer.unwrap_or_else(|error| Err(error.to_string())).map_err(unavailable)
+}
