@@ -287,7 +287,7 @@ async fn a_rollback_keeps_the_tikv_of_the_chart() {
 
     helm(&["rollback", "demo", "1"]);
     until_both("the ledger owns them", |set| set.owner_references().len() == 1).await;
-    helm(&["rollback", "demo", "2"]);
+    helm(&["upgrade", "demo", &chart, "--set=tikv.enabled=true"]);
     until_both("the chart has them again", |set| set.owner_references().is_empty()).await;
     helm(&["uninstall", "demo"]);
     assert_eq!(both().await.len(), 0);
