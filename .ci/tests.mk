@@ -113,6 +113,7 @@ licences: $(DENY)
 .PHONY: lint-launcher
 lint-launcher: tikv-build
 	cd e2e/servers/tikv/launcher && CGO_ENABLED=0 GOWORK=off go vet -mod=readonly -trimpath .
+	cd e2e/servers/flux && CGO_ENABLED=0 GOWORK=off go vet -mod=readonly -trimpath -gcflags='all=-N -l' .
 
 .PHONY: scenarios-build
 scenarios-build:

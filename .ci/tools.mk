@@ -29,10 +29,10 @@ s3-build:
 released-build:
 	@e2e/servers/released.sh >/dev/null || test $$? = 75
 
-# etcd, kube-apiserver, kube-controller-manager, kubectl, helm for tests; without micromamba some minutes, once.
+# etcd, kube-apiserver, kube-controller-manager, kubectl, helm, flux-apply for tests; without micromamba some minutes, once.
 .PHONY: kubernetes-build
 kubernetes-build:
-	@$(once) e2e/kubernetes/build.sh >/dev/null
+	@$(once) sh -c 'e2e/kubernetes/build.sh && e2e/servers/flux/build.sh' >/dev/null
 
 MDBOOK_VERSION := 0.5.2
 MDBOOK := $(TOOLS)/mdbook-$(MDBOOK_VERSION)/bin/mdbook

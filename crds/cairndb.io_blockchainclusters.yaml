@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 8faad3ce37d35e757de28e12bab02f7f
+    cairndb.io/schema-hash: 4c952bf1195ef698571bc013a002db89
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -804,8 +804,7 @@ spec:
                     minLength: 1
                     type: string
                   members:
-                    default: []
-                    description: "The validators of other organisations, each with a unique name: at most 127. None by default."
+                    description: "The validators of other organisations, each with a unique name: at most 127. Deleting an entry is a vote to remove it, but a missing list removes nobody. None by default."
                     items:
                       description: A validator that another organisation runs.
                       properties:
@@ -3319,6 +3318,15 @@ spec:
                 required:
                 - url
                 type: object
+              readmit:
+                additionalProperties:
+                  format: date-time
+                  maxLength: 40
+                  pattern: ^2\d{3}-\d\d-\d\dT\d\d:\d\d:\d\dZ$
+                  type: string
+                description: "Lets a removed validator or a replaced member key return: the validator's name, and the time of that change, which the conditions name. It does not cover later changes. None by default."
+                maxProperties: 128
+                type: object
               resources:
                 description: >-
                   CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is
@@ -4281,10 +4289,10 @@ spec:
               rule: "!has(self.tikv) || !has(self.tikv.managed) || !self.validators.exists(v, v.name.startsWith('tikv-'))"
             - fieldPath: .federation.members
               message: "duplicate name: spec.federation.members must not contain validators of spec.validators"
-              rule: "!has(self.federation) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"
+              rule: "!has(self.federation) || !has(self.federation.members) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"
             - fieldPath: .federation.members
               message: "spec.validators and spec.federation.members: at most 128 together"
-              rule: "!has(self.federation) || self.validators.size() + self.federation.members.size() <= 128"
+              rule: "!has(self.federation) || !has(self.federation.members) || self.validators.size() + self.federation.members.size() <= 128"
             - fieldPath: .fencedValidators
               message: each must be the name of one of spec.validators
               rule: "!has(self.fencedValidators) || self.fencedValidators.all(f, self.validators.exists(v, v.name == f))"
@@ -4334,6 +4342,25 @@ spec:
               observedGeneration: -1
             description: The state of the cluster, as the operator observed it.
             properties:
+              approval:
+                description: The approval of the present generation, which outlives its annotations.
+                properties:
+                  generation:
+                    description: The generation.
+                    format: int64
+                    type: integer
+                  update:
+                    description: Whether cairndb.io/approve-update has approved its update.
+                    type: boolean
+                  without:
+                    description: The validators that cairndb.io/update-without has named.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - generation
+                type: object
               certificates:
                 additionalProperties:
                   description: >-
@@ -4455,6 +4482,63 @@ spec:
               leader:
                 description: The validator that leads the ordered log. Absent with the order Direct.
                 type: string
+              memberHistory:
+                description: >-
+                  The validators that have had a vote, and their keys. It keeps an old manifest
+                  from bringing any back.
+                items:
+                  description: What the operator has seen of one validator on the chain.
+                  properties:
+                    changedAt:
+                      description: "When it was voted out, or its member key was replaced: the time for spec.readmit."
+                      format: date-time
+                      type: string
+                    consensusKeys:
+                      description: The consensus keys with which it has had a vote.
+                      items:
+                        type: string
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    height:
+                      default: 0
+                      description: The height at which its vote or its member key was last seen to change.
+                      minimum: 0
+                      type: integer
+                    keyPlaces:
+                      description: "Where a local validator has had its last member key: SECRET/KEY, or volume."
+                      items:
+                        type: string
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    memberKey:
+                      description: Its last member key.
+                      type: string
+                    name:
+                      description: Its name.
+                      type: string
+                    removed:
+                      description: Whether it was voted out.
+                      type: boolean
+                    replacedKeys:
+                      description: Its earlier member keys.
+                      items:
+                        type: string
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    replacedPlaces:
+                      description: Where it has had earlier member keys.
+                      items:
+                        type: string
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  required:
+                  - memberKey
+                  - name
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               members:
                 description: The validators of the federation.
                 items:

@@ -21,7 +21,7 @@ use kube::{Resource, ResourceExt};
 use crate::{
     condition::{ConditionType, Explanation, Reason},
     crd::{BlockchainCluster, BlockchainClusterSpec, RestoreSpec, ValidatorSpec},
-    names::{ANNOTATION_APPROVE, ANNOTATION_UPDATE_WITHOUT, ClusterName},
+    names::ClusterName,
     observe::Observed,
     power::Power,
 };
@@ -37,6 +37,7 @@ mod member_keys;
 mod membership;
 mod observers;
 mod order;
+mod readmission;
 mod requests;
 mod spec;
 mod store;
@@ -47,10 +48,12 @@ mod written;
 pub use crate::observe::PodDefaults;
 pub use addresses::Addresses;
 pub(crate) use addresses::{elected_address, public_endpoint};
+pub(crate) use edits::current_report;
 pub use edits::{Listed, Outdated};
 pub(crate) use federation::{
     find_founder, members_can_change, newest_report, protocol, voting_power,
 };
+pub(crate) use member_keys::member_key_secret;
 pub use membership::{Joining, Membership, NewKeys, PowerChange};
 pub use observers::ExistingObservers;
 pub(crate) use observers::observer_key;
@@ -96,12 +99,12 @@ pub struct Checked {
     pub pod_defaults: PodDefaults,
     /// Whether validators without `resources` get the default requests.
     pub has_default_requests: bool,
-    /// Whether a person has set [`ANNOTATION_APPROVE`] to this generation. That starts a supervised update, retries
+    /// Whether a person has set `cairndb.io/approve-update` to this generation. That starts a supervised update, retries
     /// a halted one, releases a held change of a member key, and accepts that a restart pauses writes because other
     /// local validators have lost their keys and cannot vote.
     pub approved: bool,
     /// Remote validators whose votes this generation's update does not wait for. A person names them in
-    /// [`ANNOTATION_UPDATE_WITHOUT`], independently of `approved`.
+    /// `cairndb.io/update-without`, independently of `approved`.
     pub approved_without: Vec<String>,
     /// How the spec's validators and those that vote differ.
     pub membership: Membership,
@@ -154,7 +157,9 @@ impl Checked {
     /// Whether validators of other organisations may take part.
     #[must_use]
     pub fn is_shared(&self) -> bool {
-        self.spec.federation.is_some() || self.spec.bootstrap.genesis_ref.is_some()
+        self.spec.federation.is_some()
+            || self.spec.bootstrap.genesis_ref.is_some()
+            || self.membership.listed.is_some()
     }
 
     /// Whether the chain's protocol has observers. Before there is a genesis, the protocol of the spec counts.
@@ -271,7 +276,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     let default_image = pinned_image.unwrap_or(&observed.default_image).to_owned();
     let is_restored = status.is_some_and(|status| status.restored);
     let generation = cluster.metadata.generation.unwrap_or(0);
-    let approval = cluster.annotations().get(ANNOTATION_APPROVE);
+    let approval = cluster.approval().unwrap_or_default();
     let mut checked = Checked {
         owner: cluster.controller_owner_ref(&()).unwrap_or_default(),
         uid,
@@ -288,8 +293,8 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         needed,
         pod_defaults: observed.pod_defaults.clone(),
         has_default_requests: requests::has_default_requests(observed),
-        approved: approval.is_some_and(|approval| *approval == generation.to_string()),
-        approved_without: approved_without(cluster, generation),
+        approved: approval.update,
+        approved_without: approval.without,
         membership,
         observers: observers::find_existing(cluster, &name, observed),
         order_change: OrderChange::default(),
@@ -306,21 +311,15 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
 
 /// Decides which parts of the spec can reach the validators now. Each check builds on the earlier ones.
 fn check_validators(checked: &mut Checked, cluster: &BlockchainCluster, observed: &Observed) {
+    readmission::hold_validators(checked, cluster);
     observers::skip_inadmissible(checked);
     checked.membership.unlisted_endpoints = unlisted::find_endpoints(checked, cluster, observed);
     checked.membership.addresses = addresses::find(checked, observed);
-    member_keys::hold_changes(checked, observed);
+    member_keys::hold_changes(checked, cluster, observed);
+    readmission::hold_elections_of_keys(checked, cluster);
     volumes::bar_validators(checked, observed);
     let status = cluster.status.as_ref();
     // The store is chosen after the order, because `choose_stores` reads `checked.order_change`.
     order::choose_orders(checked, status.and_then(|status| status.order), observed);
     store::choose_stores(checked, status.and_then(|status| status.store), observed);
-}
-
-/// The names in the annotation [`ANNOTATION_UPDATE_WITHOUT`], if it is for this generation. Its value has the form
-/// `7:alice,bob`, where 7 is the generation.
-fn approved_without(cluster: &BlockchainCluster, generation: i64) -> Vec<String> {
-    let Some(value) = cluster.annotations().get(ANNOTATION_UPDATE_WITHOUT) else { return vec![] };
-    let Some(names) = value.strip_prefix(&format!("{generation}:")) else { return vec![] };
-    names.split(',').map(|name| name.trim().to_owned()).collect()
 }

@@ -6,6 +6,7 @@
 //! needs, `validators` changes them, `entry` describes them to others, and `forward` reaches their ports.
 //! `shards` shows and uses a ShardedLedger, and `reopen` links its shards again after a restore. `federation`
 //! founds and joins a federation, `newcomer` approves a member, and `writer` applies or prints their changes.
+//! `tracking` recognises the ledgers of Flux and Argo CD.
 
 use std::{ffi::OsString, path::PathBuf, process::Command as Process};
 
@@ -33,6 +34,7 @@ mod report;
 mod scratch;
 mod shards;
 pub mod status;
+mod tracking;
 mod validators;
 mod writer;
 

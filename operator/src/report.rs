@@ -29,6 +29,7 @@ mod degraded;
 mod elections;
 mod events;
 mod gitops;
+mod history;
 mod input;
 mod keys;
 mod links;
@@ -101,6 +102,8 @@ pub fn report(
         conditions: conditions::conditions(&input),
         members,
         owns_volumes: storage::owns_volumes(&input),
+        member_history: history::update(&input),
+        approval: cluster.approval(),
         observed_generation: cluster.metadata.generation,
         // Only a plan updates the following fields.
         chain_id: before.chain_id,

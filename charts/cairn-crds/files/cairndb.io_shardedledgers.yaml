@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 120dc87aca813f71c9490b9217dd0eef
+    cairndb.io/schema-hash: c8bf2fc968e24bfef3f996464fbdfffa
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -1085,8 +1085,7 @@ spec:
                         minLength: 1
                         type: string
                       members:
-                        default: []
-                        description: "The validators of other organisations, each with a unique name: at most 127. None by default."
+                        description: "The validators of other organisations, each with a unique name: at most 127. Deleting an entry is a vote to remove it, but a missing list removes nobody. None by default."
                         items:
                           description: A validator that another organisation runs.
                           properties:
@@ -3103,6 +3102,15 @@ spec:
                     required:
                     - url
                     type: object
+                  readmit:
+                    additionalProperties:
+                      format: date-time
+                      maxLength: 40
+                      pattern: ^2\d{3}-\d\d-\d\dT\d\d:\d\d:\d\dZ$
+                      type: string
+                    description: "Lets a removed validator or a replaced member key return: the validator's name, and the time of that change, which the conditions name. It does not cover later changes. None by default."
+                    maxProperties: 128
+                    type: object
                   resources:
                     description: >-
                       CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is
@@ -4065,10 +4073,10 @@ spec:
                   rule: "!has(self.tikv) || !has(self.tikv.managed) || !self.validators.exists(v, v.name.startsWith('tikv-'))"
                 - fieldPath: .federation.members
                   message: "duplicate name: spec.federation.members must not contain validators of spec.validators"
-                  rule: "!has(self.federation) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"
+                  rule: "!has(self.federation) || !has(self.federation.members) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"
                 - fieldPath: .federation.members
                   message: "spec.validators and spec.federation.members: at most 128 together"
-                  rule: "!has(self.federation) || self.validators.size() + self.federation.members.size() <= 128"
+                  rule: "!has(self.federation) || !has(self.federation.members) || self.validators.size() + self.federation.members.size() <= 128"
                 - fieldPath: .fencedValidators
                   message: each must be the name of one of spec.validators
                   rule: "!has(self.fencedValidators) || self.fencedValidators.all(f, self.validators.exists(v, v.name == f))"
@@ -4117,7 +4125,7 @@ spec:
                 - message: "shards need protocol 3: remove chain.protocol"
                   rule: "!has(self.chain.protocol) || self.chain.protocol >= 3"
                 - message: "chain.chainId, validators[].endpoint, federation.members and links.ledgers differ between shards: set them in overrides"
-                  rule: "!has(self.chain.chainId) && self.validators.all(v, !has(v.endpoint)) && (!has(self.federation) || self.federation.members.size() == 0) && (!has(self.links) || !has(self.links.ledgers))"
+                  rule: "!has(self.chain.chainId) && self.validators.all(v, !has(v.endpoint)) && (!has(self.federation) || !has(self.federation.members) || self.federation.members.size() == 0) && (!has(self.links) || !has(self.links.ledgers))"
                 - message: "with api.keysSecret the shards need a key to read each other: name a Secret with the key shards in links.keysSecretName"
                   rule: "!has(self.api.keysSecret) || (has(self.links) && has(self.links.keysSecretName))"
                 - message: "the shards verify each other's certificates: set api.tls.caBundle, or api.tls.dnsNames for a public certificate"

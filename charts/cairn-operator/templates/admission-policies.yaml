@@ -114,13 +114,11 @@ spec:
     - name: changed
       expression: >-
         (variables.lists[0].filter(v, !(v in variables.lists[1])) + variables.lists[1].filter(v, !(v in variables.lists[0]))).map(v, string(v.name))
-    # An earlier chart has no annotation, so an apply from or to it may change no validator. Values that lack the
-    # whole list of members have lost a file, which is no edit.
+    # An earlier chart has no annotation, so an apply from or to it may change no validator.
     - name: edited
       expression: >-
         variables.lines.size() < 2 ? [] :
         (variables.lines[0].filter(l, !(l in variables.lines[1])) + variables.lines[1].filter(l, !(l in variables.lines[0])))
-        .filter(l, 'federation.members' in variables.lines[0] || !l.startsWith('federation.members'))
         .map(l, l.find('[\\[][^=]*'))
     - name: unedited
       expression: >-

@@ -56,7 +56,15 @@ pub(super) fn change(
     names: &[&str],
     validators: &Value,
 ) -> anyhow::Result<()> {
-    federation.patch(scenario, json!({ "validators": validators }))?;
+    let mut spec = json!({ "validators": validators });
+    let object = scenario.object("bcc", &federation.name)?;
+    for history in object["status"]["memberHistory"].as_array().into_iter().flatten() {
+        let name = history["name"].as_str().unwrap_or_default();
+        if history["removed"] == true && names.contains(&name) {
+            spec["readmit"][name] = history["changedAt"].clone();
+        }
+    }
+    federation.patch(scenario, spec)?;
     // Each validator that joins or leaves needs an election of its own.
     let elections = u32::try_from(names.len().abs_diff(federation.validators.len()).max(1))?;
     let ended = scenario.within(TIMEOUT * elections, "MembershipChangePending is False", || {

@@ -2,7 +2,8 @@
 //!
 //! Organisations edit their specs at different times, so a spec may differ from the chain because the others have
 //! elected something. An edit therefore counts until the chain has agreed with it once, and a validator that the
-//! spec never had is not voted out. Without `spec.federation` there is only one list, and every difference counts.
+//! spec never had is not voted out. Without other organisations there is only one list, and every difference counts.
+//! A missing `spec.federation.members` is no edit at all.
 //!
 //! An *entry* is a validator in the spec. It asks for [changes](Change), each of which is *fulfilled* once the
 //! chain has agreed with it. If the chain later differs from a fulfilled change, the entry is [`Outdated`].
@@ -59,17 +60,31 @@ pub(super) fn separate_outdated(
     genesis: &Genesis,
     observed: &Observed,
 ) {
-    if cluster.spec.federation.is_none() {
+    let spec = &cluster.spec;
+    let runs_here = |validator: &str| {
+        find_claim(name, validator, observed).is_some()
+            || observed.has_object(Kind::StatefulSet, name.validator(validator))
+    };
+    let has_record = observed
+        .object(Kind::ConfigMap, name.desired_members())
+        .is_some_and(|live| live["metadata"]["annotations"][ANNOTATION_LISTED].is_string());
+    let has_joined_others = spec.bootstrap.genesis_ref.is_some()
+        && !membership.removing.iter().all(|validator| runs_here(validator));
+    if spec.federation.is_none() && !has_record && !has_joined_others {
         return;
     }
-    let spec = &cluster.spec;
     let listed = Listed::load(cluster, name, genesis, observed).update(spec, observed);
     let mut outdated: BTreeMap<String, BTreeSet<Outdated>> = BTreeMap::new();
     let mut note_if_outdated = |validator: &str, part: Outdated| {
-        let is_outdated = match listed.0.get(validator) {
-            Some(fulfilled) => fulfilled.iter().any(|change| change.outdated_as() == part),
+        let is_outdated = if part == Outdated::Unlisted && spec.member_list().is_none() {
+            !runs_here(validator)
+        } else if let Some(is_held) = is_return_held(cluster, validator, part) {
+            is_held
+        } else if let Some(fulfilled) = listed.0.get(validator) {
+            fulfilled.iter().any(|change| change.outdated_as() == part)
+        } else {
             // The record lacks the validator. Only a local volume shows that the spec once had it.
-            None => find_claim(name, validator, observed).is_none(),
+            find_claim(name, validator, observed).is_none()
         };
         if is_outdated {
             outdated.entry(validator.to_owned()).or_default().insert(part);
@@ -100,6 +115,22 @@ pub(super) fn separate_outdated(
     membership.joining.retain(|validator, _| !outdated.contains_key(validator));
     membership.outdated = outdated;
     membership.listed = Some(listed);
+}
+
+/// Whether the entry of a remote validator is held, if it has a key of the past: the consensus key of a removed
+/// validator, which the rules never accept again, or a replaced member key, which needs `spec.readmit`.
+fn is_return_held(cluster: &BlockchainCluster, name: &str, part: Outdated) -> Option<bool> {
+    let member = cluster.spec.remote_member(name)?;
+    let history = cluster.member_history().iter().find(|history| history.name == name)?;
+    match part {
+        Outdated::Removed if history.removed => {
+            history.consensus_keys.contains(&member.consensus_key).then_some(true)
+        }
+        Outdated::MemberKey if history.replaced_keys.contains(&member.member_key) => {
+            Some(cluster.unreadmitted(name).is_some())
+        }
+        _ => None,
+    }
 }
 
 impl Listed {
@@ -164,7 +195,12 @@ impl Listed {
             });
         }
         // A deleted validator stays in the record until the chain is known to have removed it.
-        for name in self.0.into_keys() {
+        for (name, fulfilled) in self.0 {
+            let is_remote = fulfilled.iter().any(|change| matches!(change, Change::Admission(_)));
+            if is_remote && spec.member_list().is_none() {
+                next.entry(name).or_insert(fulfilled);
+                continue;
+            }
             let report = report_without_election(&name);
             let power = report.and_then(|report| report.voting_power.as_ref());
             if power.is_none_or(|power| power.contains_key(&name)) {
@@ -203,7 +239,7 @@ impl Change {
 }
 
 /// The newest report of a validator that has caught up. A validator that lags reports validators of the past.
-fn current_report(observed: &Observed) -> Option<&NodeReport> {
+pub(crate) fn current_report(observed: &Observed) -> Option<&NodeReport> {
     let caught_up = observed.reports().filter(|report| report.ready && report.quorum);
     caught_up.max_by_key(|report| report.height)
 }

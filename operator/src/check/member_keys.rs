@@ -9,10 +9,10 @@
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
-use super::{Checked, Refusal, newest_report, volumes::find_claim, written};
+use super::{Checked, Refusal, newest_report, readmission, volumes::find_claim, written};
 use crate::{
     condition::Reason,
-    crd::{SecretKeyRef, ValidatorSpec},
+    crd::{BlockchainCluster, SecretKeyRef, ValidatorSpec},
     names::{
         ANNOTATION_APPROVE, ANNOTATION_HAS_MEMBER_KEY, CONTAINER, SIGNER_CONTAINER,
         VOLUME_MEMBER_KEY,
@@ -24,7 +24,11 @@ use crate::{
 const EXIT_CODE_WRONG_KEY: i32 = 18;
 
 /// Gives validators whose change is held their present Secret, and notes the volumes that keep a member key.
-pub(super) fn hold_changes(checked: &mut Checked, observed: &Observed) {
+pub(super) fn hold_changes(
+    checked: &mut Checked,
+    cluster: &BlockchainCluster,
+    observed: &Observed,
+) {
     for (index, validator) in checked.spec.validators.clone().iter().enumerate() {
         let name = &validator.name;
         let template = written::template(checked, name, observed);
@@ -36,8 +40,11 @@ pub(super) fn hold_changes(checked: &mut Checked, observed: &Observed) {
         if present_secret == validator.member_key_secret {
             continue;
         }
-        let Some(why) = why_held(checked, validator, observed) else { continue };
-        let refusal = refuse_change(checked, name, present_secret.as_ref(), why);
+        let refusal = readmission::refuse_place(cluster, validator).or_else(|| {
+            let why = why_held(checked, validator, observed)?;
+            Some(refuse_change(checked, name, present_secret.as_ref(), why))
+        });
+        let Some(refusal) = refusal else { continue };
         // The present key needs the present signer, which the spec may no longer describe.
         if has_signer(template) {
             checked.barred.insert(name.clone(), refusal);
@@ -139,7 +146,7 @@ fn refuse_change(
 }
 
 /// The Secret from which a pod template mounts the member key.
-fn member_key_secret(template: &Value) -> Option<SecretKeyRef> {
+pub(crate) fn member_key_secret(template: &Value) -> Option<SecretKeyRef> {
     let secret = &written::find_named(&template["spec"]["volumes"], VOLUME_MEMBER_KEY)?["secret"];
     let name = secret["secretName"].as_str()?;
     let key = secret["items"][0]["key"].as_str()?;

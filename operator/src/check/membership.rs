@@ -152,8 +152,10 @@ pub(super) fn compare(
     }
     if !members_can_change(genesis, cluster, observed) {
         spec.validators.retain(|validator| power.has_vote(&validator.name));
-        if let Some(federation) = &mut spec.federation {
-            federation.members.retain(|member| power.has_vote(&member.name));
+        if let Some(members) =
+            spec.federation.as_mut().and_then(|federation| federation.members.as_mut())
+        {
+            members.retain(|member| power.has_vote(&member.name));
         }
         return membership;
     }

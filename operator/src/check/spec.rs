@@ -114,7 +114,7 @@ mod tests {
         let spec: BlockchainClusterSpec = serde_json::from_value(spec).unwrap();
         let fields: Vec<_> = check_fields(&spec).into_iter().map(|refusal| refusal.field).collect();
         assert_eq!(fields, ["spec.federation.members[bob].consensusKey"]);
-        let members = spec.federation.unwrap().members;
+        let members = spec.remote_members();
         assert_eq!(members[0].member_key, "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD");
     }
 }

@@ -40,7 +40,10 @@ pub(super) fn find_endpoints(
         let elected = elected_endpoint(checked, name, observed);
         let recorded = recorded_endpoint(cluster, name);
         let configured = configs.iter().filter_map(|config| config["peers"][name].as_str());
-        let mut candidates = elected.into_iter().chain(recorded).chain(configured);
+        // Without a list, the address of its last entry stays, which may be newer than that of the chain.
+        let last_listed = recorded.filter(|_| spec.member_list().is_none());
+        let mut candidates =
+            last_listed.into_iter().chain(elected).chain(recorded).chain(configured);
         let local_service = checked.name.mesh(name);
         if let Some(endpoint) = candidates.find(|endpoint| *endpoint != local_service) {
             endpoints.insert(name.clone(), endpoint.to_owned());

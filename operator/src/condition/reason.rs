@@ -128,6 +128,8 @@ reasons! {
     StoreChangeHeld,
     /// A validator keeps its member key, because it would lose its vote with the new key.
     KeyChangeHeld,
+    /// The spec has a removed validator or a replaced member key, and `spec.readmit` does not let it return.
+    ReadmissionHeld,
     /// The spec asks for no monitoring.
     NotRequested,
     /// The objects that `spec.monitoring` asks for exist.

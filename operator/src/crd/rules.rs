@@ -58,7 +58,7 @@ pub(super) fn member_name() -> Rule {
 /// Names are unique in the federation.
 pub(super) fn members_are_not_validators() -> Rule {
     rule(
-        "!has(self.federation) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))",
+        "!has(self.federation) || !has(self.federation.members) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))",
         "duplicate name: spec.federation.members must not contain validators of spec.validators",
     )
     .field_path(".federation.members")
@@ -67,7 +67,7 @@ pub(super) fn members_are_not_validators() -> Rule {
 /// The ledger's `VALIDATORS_MAX`.
 pub(super) fn federation_size() -> Rule {
     rule(
-        "!has(self.federation) || self.validators.size() + self.federation.members.size() <= 128",
+        "!has(self.federation) || !has(self.federation.members) || self.validators.size() + self.federation.members.size() <= 128",
         "spec.validators and spec.federation.members: at most 128 together",
     )
     .field_path(".federation.members")

@@ -34,6 +34,15 @@ fn with_rules(mut schema: Value, rules: Vec<Rule>) -> Schema {
     Schema::try_from(schema).expect("an object is a schema")
 }
 
+/// Times by the names of validators.
+pub(super) fn times(_: &mut SchemaGenerator) -> Schema {
+    let mut schema = texts(128, 40);
+    schema["additionalProperties"]["format"] = "date-time".into();
+    // The format alone admits times that the operator could not read.
+    schema["additionalProperties"]["pattern"] = r"^2\d{3}-\d\d-\d\dT\d\d:\d\d:\d\dZ$".into();
+    Schema::try_from(schema).expect("an object is a schema")
+}
+
 /// A PodTemplateSpec. Only the rejected fields have a schema.
 pub(super) fn pod_overrides(_: &mut SchemaGenerator) -> Schema {
     let spec: serde_json::Map<_, _> =

@@ -133,7 +133,8 @@ const TEMPLATE_RULES: [(&str, &str); 7] = [
     ),
     (
         "!has(self.chain.chainId) && self.validators.all(v, !has(v.endpoint)) \
-         && (!has(self.federation) || self.federation.members.size() == 0) && (!has(self.links) || !has(self.links.ledgers))",
+         && (!has(self.federation) || !has(self.federation.members) || self.federation.members.size() == 0) \
+         && (!has(self.links) || !has(self.links.ledgers))",
         "chain.chainId, validators[].endpoint, federation.members and links.ledgers differ between shards: set them in overrides",
     ),
     (

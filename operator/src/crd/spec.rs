@@ -4,7 +4,10 @@
 use std::collections::BTreeMap;
 
 use cairn_ledger::protocol::Protocol;
-use k8s_openapi::api::core::v1::{ResourceRequirements, Toleration};
+use k8s_openapi::{
+    api::core::v1::{ResourceRequirements, Toleration},
+    apimachinery::pkg::apis::meta::v1::Time,
+};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -73,6 +76,12 @@ pub struct BlockchainClusterSpec {
     /// The validators of this ledger that other organisations run. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub federation: Option<FederationSpec>,
+
+    /// Lets a removed validator or a replaced member key return: the validator's name, and the time of that
+    /// change, which the conditions name. It does not cover later changes. None by default.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(schema_with = "schemas::times")]
+    pub readmit: BTreeMap<String, Time>,
 
     /// Nodes that follow and verify the chain without a vote, serve reads, and feed sinks; see
     /// docs/guides/kubernetes-observers.md. They need protocol 3. None by default.
@@ -236,10 +245,13 @@ impl BlockchainClusterSpec {
     /// The validators that other organisations run.
     #[must_use]
     pub fn remote_members(&self) -> &[MemberSpec] {
-        match &self.federation {
-            Some(federation) => &federation.members,
-            None => &[],
-        }
+        self.member_list().unwrap_or_default()
+    }
+
+    /// `federation.members`, unless that list is missing.
+    #[must_use]
+    pub fn member_list(&self) -> Option<&[MemberSpec]> {
+        self.federation.as_ref()?.members.as_deref()
     }
 
     /// The entry of this name among the validators that other organisations run.
@@ -387,16 +399,16 @@ pub struct FederationSpec {
     #[serde(default = "this_domain")]
     #[schemars(length(min = 1, max = 253))]
     pub admin_domain: String,
-    /// The validators of other organisations, each with a unique name: at most 127. None by
-    /// default.
-    #[serde(default)]
+    /// The validators of other organisations, each with a unique name: at most 127. Deleting an entry
+    /// is a vote to remove it, but a missing list removes nobody. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     #[schemars(length(max = 127))]
     #[x_kube(validation = rules::consensus_keys_differ())]
     #[x_kube(validation = rules::member_keys_differ())]
     #[x_kube(validation = rules::roles_have_keys_of_their_own())]
     #[x_kube(validation = rules::endpoints_differ())]
-    pub members: Vec<MemberSpec>,
+    pub members: Option<Vec<MemberSpec>>,
 }
 
 fn this_domain() -> String {

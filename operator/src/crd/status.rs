@@ -85,6 +85,13 @@ pub struct BlockchainClusterStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub members: Vec<MemberStatus>,
+    /// The validators that have had a vote, and their keys. It keeps an old manifest from bringing any back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub member_history: Vec<super::MemberHistory>,
+    /// The approval of the present generation, which outlives its annotations.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approval: Option<super::Approval>,
     /// The observers that this object runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observers: Option<ObserversStatus>,

@@ -150,7 +150,7 @@ fn scale_barred(
     let is_fenced = input.is_fenced(&validator.name);
     let may_scale = match reason {
         // The live template has the present key and its signer.
-        Reason::KeyChangeHeld => true,
+        Reason::KeyChangeHeld | Reason::ReadmissionHeld => true,
         // The claim is deleted when the pod ends. A fence names the validator, but a suspension promises to keep
         // all volumes.
         Reason::VolumeTerminating => is_fenced,

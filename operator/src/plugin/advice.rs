@@ -47,6 +47,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::OrderChangeHeld,       "do what the message says, or put spec.order back; other changes go on"),
     (Reason::StoreChangeHeld,       "do what the message says, or put spec.store back; other changes go on"),
     (Reason::KeyChangeHeld,         "put memberKeySecret back as it was, or do what the message says; other changes go on"),
+    (Reason::ReadmissionHeld,       "if an old manifest was applied, bring it up to date; otherwise set spec.readmit as the message says"),
     (Reason::NameConflict,          "delete or rename the object that is named, or the ledger"),
     (Reason::GenesisMismatch,       "correct spec.chain.chainId or the genesis that spec.bootstrap names"),
     (Reason::GenesisMissing,        "put the ConfigMap back, as the message says"),

@@ -142,14 +142,20 @@ impl Kubectl {
 
     /// All objects of a kind in the namespace.
     pub(super) fn list<T: DeserializeOwned>(&self, plural: &str) -> Result<Vec<T>, KubectlError> {
-        let text = self.output(&["get", plural, "--output=json"])?;
+        let text = self.output(&["get", plural, "--output=json", "--show-managed-fields"])?;
         let list: List<T> = serde_json::from_slice(&text)?;
         Ok(list.items)
     }
 
     pub(super) fn ledger(&self, name: &str) -> Result<BlockchainCluster, KubectlError> {
         let name = name.trim_start_matches("bcc/");
-        let text = self.output(&["get", "blockchainclusters", name, "--output=json"]);
+        let text = self.output(&[
+            "get",
+            "blockchainclusters",
+            name,
+            "--output=json",
+            "--show-managed-fields",
+        ]);
         let text = text.map_err(|why| match super::shards::find(self, Some(name)).pop() {
             Some(_) => KubectlError::Sharded(name.into()),
             None => why,

@@ -10,7 +10,7 @@ use super::{
     federation::file::{compare, elected, member},
     is_confirmed,
     kubectl::Kubectl,
-    validators::{announce_vote, others, position, refuse_shard},
+    validators::{announce_vote, others, position, readmit, refuse_shard},
 };
 use crate::crd::{BlockchainCluster, MemberSpec};
 
@@ -26,7 +26,12 @@ pub(super) fn approve(kubectl: &Kubectl, addition: &Addition, path: &Path) -> Re
         if cluster.status.as_ref().and_then(|it| it.chain_id.as_ref()) != Some(&chain) {
             return Err(named(path, &format!("is of chain {chain}, which {ledger} does not run")));
         }
-        list(cluster, &newcomer, addition.power)
+        let mut patch = list(cluster, &newcomer, addition.power)?;
+        let history = cluster.unreadmitted(name);
+        if history.is_some_and(|history| history.replaced_keys.contains(&newcomer.member_key)) {
+            patch.extend(readmit(cluster, name));
+        }
+        Ok(patch)
     };
     let cluster = kubectl.ledger(ledger)?;
     change(&cluster)?;
@@ -65,6 +70,9 @@ fn list(
     }
     let Some((at, listed)) = listed else {
         return Ok(vec![match cluster.spec.federation {
+            Some(_) if cluster.spec.member_list().is_none() => {
+                json!({ "op": "add", "path": "/spec/federation/members", "value": [newcomer] })
+            }
             Some(_) => {
                 json!({ "op": "add", "path": "/spec/federation/members/-", "value": newcomer })
             }

@@ -92,7 +92,7 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
     }
     fs::write(&file, document).map_err(in_file)?;
     let code = cairn(recover(&["apply"]).arg(&file))?;
-    if code != 0 && cluster.spec.federation.as_ref().is_some_and(|it| !it.members.is_empty()) {
+    if code != 0 && !cluster.spec.remote_members().is_empty() {
         eprintln!(
             "the other organisations sign with: kubectl cairn recover LEDGER --document {}",
             file.display()

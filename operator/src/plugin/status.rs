@@ -188,7 +188,7 @@ fn members(members: &[MemberStatus], details: &Details, said: &str) -> String {
 fn attention(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> String {
     let name = &cluster.name_any();
     let mut shown: Vec<&str> = Vec::new();
-    let mut text = String::new();
+    let mut text = super::tracking::warn_of_unpinned_chain(cluster).unwrap_or_default();
     let of_ledger = cluster.conditions().iter().filter(|it| needs_attention(it));
     let of_schedules = details.schedules.iter().flatten().filter_map(|schedule| {
         let ready = schedule.status.as_ref()?.conditions.first()?;

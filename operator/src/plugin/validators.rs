@@ -44,10 +44,19 @@ pub(super) fn add(kubectl: &Kubectl, addition: &Addition) -> Result<(), String> 
             return Err(format!("{} is in the list already", member.validator));
         }
         let entry = json!({ "name": member.validator, "power": power.unwrap_or(1) });
-        Ok(vec![json!({ "op": "add", "path": "/spec/validators/-", "value": entry })])
+        let mut patch = vec![json!({ "op": "add", "path": "/spec/validators/-", "value": entry })];
+        patch.extend(readmit(cluster, &member.validator));
+        Ok(patch)
     })?;
     announce_vote(member, *writer);
     Ok(())
+}
+
+/// The patch that lets a removed validator or a replaced key return, unless the spec does so already.
+pub(super) fn readmit(cluster: &BlockchainCluster, name: &str) -> Option<Value> {
+    let mut times = cluster.spec.readmit.clone();
+    times.insert(name.to_owned(), cluster.unreadmitted(name)?.changed_at.clone()?);
+    Some(json!({ "op": "add", "path": "/spec/readmit", "value": times }))
 }
 
 pub(super) fn relocate(
@@ -186,7 +195,7 @@ pub(super) fn position(cluster: &BlockchainCluster, validator: &str) -> Result<u
 
 /// The validators of other organisations in the spec.
 pub(super) fn others(cluster: &BlockchainCluster) -> &[MemberSpec] {
-    cluster.spec.federation.as_ref().map_or(&[], |federation| &federation.members)
+    cluster.spec.remote_members()
 }
 
 pub(super) fn reported(cluster: &BlockchainCluster) -> &[MemberStatus] {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::kubectl::Kubectl;
+use super::{kubectl::Kubectl, tracking};
 use crate::{
     crd::BlockchainCluster,
     names::{ANNOTATION_APPROVE, ANNOTATION_RETURNS},
@@ -23,6 +23,9 @@ pub(super) struct Writer {
     /// Change nothing in the cluster, and print the manifests instead. They never include a Secret
     #[arg(long)]
     pub(super) print: bool,
+    /// Patch a ledger although Flux or Argo CD tracks it, and may undo the edit
+    #[arg(long, conflicts_with = "print")]
+    force: bool,
 }
 
 impl Writer {
@@ -36,16 +39,33 @@ impl Writer {
         Ok(())
     }
 
-    /// As [`Kubectl::edit`]. Printing needs only the right to read, and keeps fields that this version lacks.
+    /// As [`Kubectl::edit`]. For a tracked ledger it prints the change and fails.
     pub(super) fn edit(
         self,
         kubectl: &Kubectl,
         ledger: &str,
         change: impl Fn(&BlockchainCluster) -> Result<Vec<Value>, String>,
     ) -> Result<(), String> {
-        if !self.print {
-            return kubectl.edit(ledger, change);
+        if self.print {
+            return Self::print_edit(kubectl, ledger, change);
         }
+        kubectl.edit(ledger, |cluster| {
+            let patch = change(cluster)?;
+            let tool = tracking::tool(cluster).filter(|_| !self.force && !patch.is_empty());
+            let Some(tool) = tool else { return Ok(patch) };
+            Self::print_edit(kubectl, ledger, &change)?;
+            Err(format!(
+                "nothing was changed, because {tool} tracks {ledger}, and its next sync could undo the edit: commit the output of this command with --print, or patch the ledger with --force"
+            ))
+        })
+    }
+
+    /// It needs only the right to read, and keeps fields that this version lacks.
+    fn print_edit(
+        kubectl: &Kubectl,
+        ledger: &str,
+        change: impl Fn(&BlockchainCluster) -> Result<Vec<Value>, String>,
+    ) -> Result<(), String> {
         let ledger = ledger.trim_start_matches("bcc/");
         let live = kubectl.output(&["get", "blockchainclusters", ledger, "--output=json"])?;
         let cluster: BlockchainCluster =
@@ -60,12 +80,12 @@ impl Writer {
         let live: Value = serde_json::from_slice(&live).map_err(|error| error.to_string())?;
         if let Some(name) = ignored_by_chart(noted, &live, &edited) {
             return Err(format!(
-                "kubectl has changed {name}, so the values of the chart have this edit already, and Helm would change nothing: run this command without --print"
+                "kubectl has changed {name}, so the values of the chart have this edit already, and Helm would change nothing: run this command without --print, and under Flux or Argo CD with --force"
             ));
         }
-        self.say(&format!(
+        eprintln!(
             "The chart cairn-cluster renders {ledger}, so the first document has values for that chart."
-        ));
+        );
         print_manifest(&chart_values(&edited))
     }
 
@@ -85,7 +105,8 @@ fn declared(live: &Value) -> Value {
     let mut metadata = json!({ "name": live["metadata"]["name"] });
     for field in ["labels", "annotations"] {
         let mut entries = live["metadata"][field].as_object().cloned().unwrap_or_default();
-        entries.retain(|key, _| !LIVE_ANNOTATIONS.contains(&key.as_str()));
+        entries
+            .retain(|key, _| !LIVE_ANNOTATIONS.contains(&key.as_str()) && !tracking::is_mark(key));
         if !entries.is_empty() {
             metadata[field] = entries.into();
         }
@@ -136,7 +157,9 @@ fn entries_by_name<'a>(ledger: &'a Value, pointer: &str) -> BTreeMap<&'a str, &'
 /// The values with the fields that these commands change.
 fn chart_values(live: &Value) -> Value {
     let mut spec = live["spec"].as_object().cloned().unwrap_or_default();
-    spec.retain(|field, _| ["validators", "federation", "chain"].contains(&field.as_str()));
+    spec.retain(|field, _| {
+        ["validators", "federation", "readmit", "chain"].contains(&field.as_str())
+    });
     let mut values = json!({ "spec": spec });
     if let Some(chain) = live["metadata"]["annotations"].get(ANNOTATION_RETURNS) {
         values["annotations"] = json!({ ANNOTATION_RETURNS: chain });

@@ -90,6 +90,10 @@ fn describe_outdated(input: &ReportInput<'_>, membership: &Membership) -> Option
         sentences.extend(parts.iter().map(|part| describe_outdated_part(input, name, *part)));
     }
     sentences.truncate(OUTDATED_MAX);
+    let is_unlisted = |name: &String| membership.is_outdated(name, Outdated::Unlisted);
+    if input.cluster.spec.member_list().is_none() && membership.outdated.keys().any(is_unlisted) {
+        sentences.push("spec.federation.members is missing, which removes nobody".into());
+    }
     join_sentences(sentences)
 }
 
@@ -104,7 +108,19 @@ fn describe_outdated_part(input: &ReportInput<'_>, name: &str, part: Outdated) -
         Outdated::MemberKey => {
             let elected = newest_report(input.observed).and_then(|report| report.members.get(name));
             let key = elected.map(|entry| entry.member_key.to_string()).unwrap_or_default();
-            format!("an election has given {name} the memberKey {key}: write it into the entry")
+            let listed = input.cluster.spec.remote_member(name).map(|member| &member.member_key);
+            let history = input.cluster.unreadmitted(name);
+            let undoing = history
+                .filter(|history| {
+                    listed.is_some_and(|listed| history.replaced_keys.contains(listed))
+                })
+                .map(|history| {
+                    format!(", or, to vote for the replaced key, {}", history.readmission())
+                })
+                .unwrap_or_default();
+            format!(
+                "an election has given {name} the memberKey {key}: write it into the entry{undoing}"
+            )
         }
         Outdated::Power => {
             let power = input.power.map_or(0, |power| power.held_by(name));
@@ -122,6 +138,13 @@ fn explain_next_step(input: &ReportInput<'_>, checked: &Checked) -> Explanation 
             "an election is needed to {changes}, and the chain's protocol has none: nothing is created or removed"
         );
         return Explanation::new(Reason::ElectionMissing, message);
+    }
+    let is_held = |name: &&String| {
+        input.cluster.spec.has_validator(name) && !checked.spec.has_validator(name)
+    };
+    if let Some(name) = membership.pending.iter().find(is_held) {
+        let message = format!("{name} was voted out, and returns only with spec.readmit");
+        return Explanation::new(Reason::ReadmissionHeld, message);
     }
     if let Some(name) = membership.pending.iter().find(|name| has_missed_its_removal(input, name)) {
         let claim = checked.name.claim(name);

@@ -39,8 +39,8 @@ pub(super) fn cluster_spec(
     }
     let typed: BlockchainClusterSpec = serde_json::from_value(spec.clone())
         .map_err(|error| format!("its override is invalid: {error}"))?;
-    if let Some(federation) = &typed.federation {
-        if federation.members.is_empty() && typed.bootstrap.genesis_ref.is_none() {
+    if typed.federation.is_some() {
+        if typed.remote_members().is_empty() && typed.bootstrap.genesis_ref.is_none() {
             return Err("it would begin without the other organisations: list their validators in its override, or set bootstrap.genesisRef".into());
         }
         if ledger.spec.external_urls.is_empty() {
@@ -69,6 +69,10 @@ pub(super) fn backup_schedule(ledger: &ShardedLedger, number: u32, cluster: &str
 
 fn numbered_template(ledger: &ShardedLedger, number: u32) -> BlockchainClusterSpec {
     let mut spec = ledger.spec.template.clone();
+    // Only overrides list members. A template may have an empty list, which would remove them all.
+    if let Some(federation) = &mut spec.federation {
+        federation.members.take_if(|members| members.is_empty());
+    }
     append_number(spec.chain.name.as_mut(), number);
     let key_prefix = spec.tikv.as_mut().map(|tikv| &mut tikv.key_prefix);
     append_number(key_prefix.filter(|prefix| !prefix.is_empty()), number);

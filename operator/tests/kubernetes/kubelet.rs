@@ -27,6 +27,7 @@ use tokio::task::JoinHandle;
 
 use crate::cache::Cache;
 
+mod elections;
 mod pods;
 mod volumes;
 
@@ -71,6 +72,8 @@ struct Node {
     cluster: String,
     address: Ipv4Addr,
     claim: String,
+    /// The Secret with its member key.
+    key_secret: Option<String>,
     image: String,
     reported: bool,
     founded: bool,
@@ -85,6 +88,8 @@ struct State {
     /// Leaders by cluster.
     genesis: BTreeMap<String, Genesis>,
     leader: BTreeMap<String, String>,
+    /// The validators of each cluster whose elections are simulated.
+    elected: BTreeMap<String, elections::Elected>,
     /// The chain of each volume, by the claim's uid.
     volumes: BTreeMap<String, String>,
     claims: BTreeSet<String>,
@@ -179,6 +184,7 @@ impl Inner {
         let claims = volumes::bind(&self.client, &self.namespace, self.claims.objects()).await?;
         self.lock().note_claims(&claims);
         self.read_genesis();
+        self.conclude_elections();
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
         let all = self.pods.objects();
         self.forget_gone(&all);
@@ -292,11 +298,10 @@ impl State {
 
     /// How many validators of equal power may be lost before no quorum is left; -1 without one.
     fn margin(&self, cluster: &str) -> i64 {
-        let Some(genesis) = self.genesis.get(cluster) else { return -1 };
-        let mut voting =
-            genesis.validators().iter().filter(|v| self.is_up(cluster, &v.name)).count();
+        let validators = self.validators(cluster);
+        let mut voting = validators.iter().filter(|name| self.is_up(cluster, name)).count();
         let mut margin = -1;
-        while voting * 3 > genesis.validators().len() * 2 {
+        while voting * 3 > validators.len() * 2 {
             voting -= 1;
             margin += 1;
         }
@@ -319,9 +324,9 @@ impl State {
     fn status(&self, node: &Node) -> Value {
         let chain = self.genesis.get(&node.cluster).filter(|_| node.founded);
         let chain = chain.map(|genesis| genesis.chain().to_string()).unwrap_or_default();
-        let genesis = self.genesis.get(&node.cluster);
-        let validators = genesis.iter().flat_map(|genesis| genesis.validators());
-        let voting = validators.map(|v| &v.name).filter(|name| self.is_up(&node.cluster, name));
+        let validators = self.validators(&node.cluster).into_iter();
+        let voting = validators.filter(|name| self.is_up(&node.cluster, name));
+        let members = self.elected.get(&node.cluster).cloned().unwrap_or_default();
         json!(NodeStatus {
             phase: if node.founded { Phase::Running } else { Phase::Founding },
             validator: node.validator.clone(),
@@ -332,6 +337,8 @@ impl State {
             not_ready_because: (!self.is_ready(node)).then(|| "the test says so".to_owned()),
             voting: self.votes(node),
             voting_validators: voting.cloned().collect(),
+            voting_power: members.keys().map(|name| (name.clone(), 1)).collect(),
+            members,
             quorum_margin: self.margin(&node.cluster),
             leads: self.leader.get(&node.cluster) == Some(&node.validator) && self.votes(node),
             quorum: self.has_quorum(&node.cluster),
@@ -379,6 +386,7 @@ async fn admin(
         }
         "/identity" => {
             let (consensus_key, member_key) = keys(&node.claim);
+            let member_key = node.key_secret.as_ref().map_or(member_key, |secret| keys(secret).1);
             Ok(Json(json!({
                 "validator": node.validator, "consensus_key": consensus_key,
                 "member_key": member_key, "chain_id": null, "version": env!("CARGO_PKG_VERSION"),

@@ -12,6 +12,7 @@ mod crashes;
 mod environment;
 mod faults;
 mod gateway;
+mod gitops;
 mod idle;
 mod install;
 mod kubelet;

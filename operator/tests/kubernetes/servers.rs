@@ -144,6 +144,15 @@ impl Servers {
         self.program("helm", arguments, None)
     }
 
+    /// Applies a manifest with Flux's library, as its kustomize-controller does.
+    pub(crate) fn flux_apply(&self, manifest: &str) -> Result<String, String> {
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../e2e/servers/flux/build.sh");
+        let place = Command::new(script).arg("--where").output().unwrap().stdout;
+        let program = String::from_utf8(place).unwrap();
+        assert!(Path::new(program.trim()).exists(), "`make kubernetes-build` builds {program}");
+        self.program(program.trim(), &[self.kubeconfig.to_str().unwrap()], Some(manifest))
+    }
+
     fn program(
         &self,
         name: &str,

@@ -68,12 +68,16 @@ impl Inner {
         let (address, listener) = listen(super::PORT).await;
         let label = |key: &str| pod.labels().get(key).cloned().unwrap_or_default();
         let claim = claim.uid().unwrap();
+        let mut volumes = pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten());
+        let key_volume = volumes.find(|volume| volume.name == "member-key");
+        let key_secret = key_volume.and_then(|volume| volume.secret.clone()?.secret_name);
         let node = Node {
             validator: label("cairndb.io/validator"),
             cluster: label("cairndb.io/cluster"),
             address,
             founded: self.lock().volumes.contains_key(&claim),
             claim,
+            key_secret,
             image,
             reported: false,
             looks: 0,

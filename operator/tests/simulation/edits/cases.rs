@@ -165,7 +165,7 @@ fn empty_volumes_join_after_all_founders_have_left() {
 fn a_founder_that_lost_its_keys_is_removed_and_added_again_or_gets_a_secret() {
     let mut world = found(FOUR, OnVolume);
     world.after(&[("a2", LoseVolume)]).after(&[("a2", Remove)]);
-    world.after(&[("a2", Add(OnVolume))]).is_ready_after_restarts(&[]);
+    world.after(&[("a2", Add(OnVolume))]).after(&[("a2", Readmit)]).is_ready_after_restarts(&[]);
     world.after(&[("a3", LoseVolume)]).after(&[("a3", Key(NewSecret))]);
     world.is_ready_after_restarts(&["a3"]);
 }
@@ -178,12 +178,13 @@ fn a_member_key_follows_its_secret() {
         (&[("a4", Key(NewSecret))][..], &["a4"][..]),
         (&[("a4", Key(NewSecret))], &["a4"]),
         (&[("a4", OverwriteSecret), ("a4", DeletePod)], &[]),
-        (&[("a4", Key(OnVolume))], &["a4"]),
     ] {
         let before = world.elected_key("a4");
         world.after(edits).is_ready_after_restarts(restarted);
         assert_ne!(world.elected_key("a4"), before, "{edits:?}");
     }
+    world.after(&[("a4", Key(OnVolume))]).after(&[("a4", Readmit)]);
+    world.is_ready_after_restarts(&["a4"]);
     assert_eq!(world.elected_key("a4"), first);
 }
 
@@ -224,10 +225,17 @@ fn an_approval_moves_the_same_key_to_another_secret() {
 fn a_validator_that_returns_gets_a_new_consensus_key() {
     let mut world = found("a1 a2 a3 a4 a5", OnVolume);
     world.after(&[("a5", Fence)]).after(&[("a5", Remove)]);
-    world.after(&[("a5", Add(OnVolume))]).is_ready_after_restarts(&["a5"]);
+    world
+        .after(&[("a5", Add(OnVolume))])
+        .after(&[("a5", Readmit)])
+        .is_ready_after_restarts(&["a5"]);
     // After another change it gets no connection, and cannot learn of its removal.
     world.after(&[("a5", Fence)]).after(&[("a5", Remove)]).after(&[("a4", Remove)]);
-    world.after(&[("a5", Add(OnVolume))]).says("a", MEMBERSHIP, "True KeyRetired");
+    world.after(&[("a5", Add(OnVolume))]).after(&[("a5", Readmit)]).says(
+        "a",
+        MEMBERSHIP,
+        "True KeyRetired",
+    );
     assert_eq!(lead_to_ready(&mut world).len(), 1);
 }
 
@@ -304,4 +312,63 @@ fn validators_that_begin_an_epoch_have_not_lost_the_quorum() {
     }
     world.owner("a").run_operator();
     world.says("a", "Available", "Unknown Connecting");
+}
+
+#[test]
+fn old_specs_bring_back_no_member_key_of_either_organisation() {
+    let mut world = found(TWO_ORGANISATIONS, NewSecret);
+    let (old_specs, old_key) = (world.specs(), world.elected_key("a3"));
+    world.after(&[("a3", Key(NewSecret))]).agree();
+    world.is_ready_after_restarts(&["a3"]);
+    let new_key = world.elected_key("a3");
+    world.put_back(old_specs);
+    world.after(&[]).says("a", "SpecValid", "False ReadmissionHeld");
+    world.says("b", MEMBERSHIP, "spec.readmit.a3");
+    assert!(
+        !world.chain.processes["b1"].environment.members["a3"].to_string().contains("member_key")
+    );
+    assert_eq!(world.elected_key("a3"), new_key);
+    world.after(&[("a3", Readmit)]).is_ready_after_restarts(&["a3"]);
+    assert_eq!(world.elected_key("a3"), old_key);
+}
+
+#[test]
+fn old_specs_propose_no_removed_validator_of_either_organisation() {
+    let mut world = found(TWO_ORGANISATIONS, OnVolume);
+    let old_specs = world.specs();
+    world.after(&[("b2", Expel), ("b2", Remove)]).put_back(old_specs);
+    world.after(&[]).says("b", "SpecValid", "False ReadmissionHeld");
+    world.says("a", MEMBERSHIP, "False SpecOutdated: the spec lists the former");
+    assert!(!world.chain.processes["a1"].environment.members.contains_key("b2"));
+    assert!(!world.chain.processes.contains_key("b2"));
+    world.after(&[("b2", Readmit)]).agree();
+    world.is_ready_after_restarts(&[]);
+}
+
+#[test]
+fn a_missing_list_removes_nobody_and_local_validators_can_still_leave() {
+    let mut world = found("a1 a2 a3 a4 a5 b1", OnVolume);
+    world.after(&[("a1", DropFederation)]).says("a", "Ready", "True");
+    world.after(&[("a5", Remove)]);
+    assert!(world.chain.votes("b1") && world.chain.validator("a5").is_none());
+    // Nor does a new object that has never had the list.
+    let simulation = &mut world.owner("a").simulation;
+    simulation.objects.remove(&(Kind::ConfigMap, "demo-desired-federation-members".to_owned()));
+    world.after(&[]).says("a", MEMBERSHIP, "spec.federation.members is missing");
+    world.agree();
+    world.is_ready_after_restarts(&[]);
+}
+
+#[test]
+fn a_replaced_key_is_not_elected_although_its_validator_starts_with_it() {
+    let mut world = found(FOUR, NewSecret);
+    let old_specs = world.specs();
+    let new_key = world.after(&[("a4", Key(NewSecret))]).elected_key("a4");
+    world.put_back(old_specs);
+    let simulation = &mut world.owner("a").simulation;
+    simulation.objects.remove(&(Kind::StatefulSet, "demo-a4".to_owned()));
+    simulation.pods.remove("a4");
+    world.after(&[]).says("a", "SpecValid", "False ReadmissionHeld");
+    assert_eq!(world.elected_key("a4"), new_key);
+    assert_eq!(lead_to_ready(&mut world), ["spec.readmit.NAME to"]);
 }

@@ -52,7 +52,7 @@ fn a_new_address_reaches_running_validators_without_a_restart_or_an_election() {
         assert_eq!(listed(&world, name, name), Some("new.example:9987"), "it announces it");
 
         let federation = world.owner("a").edit().federation.as_mut().unwrap();
-        federation.members[0].endpoint = "new.example:9987".into();
+        federation.members.as_mut().unwrap()[0].endpoint = "new.example:9987".into();
         assert_ready_without_restarts(&mut world);
         assert_eq!(listed(&world, "a1", name), Some("new.example:9987"));
         assert_eq!(world.chain.records.len(), records);
@@ -108,7 +108,8 @@ fn a_genesis_that_comes_after_the_pod_is_compared_unless_the_member_returns() {
         let mut spec = world.owner("b").spec().clone();
         spec.chain.chain_id = Some(chain.clone());
         if is_swapped {
-            spec.federation.as_mut().unwrap().members[0].consensus_key = other.to_string();
+            spec.federation.as_mut().unwrap().members.as_mut().unwrap()[0].consensus_key =
+                other.to_string();
         }
         let mut simulation = waiting(&spec);
         let returns = (ANNOTATION_RETURNS.to_owned(), chain.clone());
@@ -127,7 +128,7 @@ fn a_founder_is_not_restarted_when_it_learns_the_other_founders() {
     let mut world = founded();
     let spec = world.owner("b").spec().clone();
     let mut alone = spec.clone();
-    alone.federation.as_mut().unwrap().members.clear();
+    alone.federation.as_mut().unwrap().members = Some(vec![]);
     let mut simulation = waiting(&alone);
     let config = (Kind::ConfigMap, "demo-b1".to_owned());
     let before = simulation.objects[&config]["data"].clone();

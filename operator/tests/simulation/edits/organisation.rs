@@ -69,7 +69,7 @@ impl Organisation {
     /// The power of each validator in the spec, here and elsewhere.
     pub(super) fn wanted(&self) -> BTreeMap<String, u64> {
         let own = self.spec().validators.iter().map(|it| (it.name.clone(), it.power.into()));
-        let others = self.spec().federation.iter().flat_map(|it| &it.members);
+        let others = self.spec().remote_members().iter();
         own.chain(others.map(|it| (it.name.clone(), it.power.into()))).collect()
     }
 

@@ -9,6 +9,7 @@ type Remedy = fn(&mut World, &str) -> bool;
 
 /// Words in the message of a condition, where `NAME` is a validator, and the step that they name.
 const REMEDIES: &[(&str, Remedy)] = &[
+    ("spec.readmit.NAME to", World::readmit),
     ("NAME: ContainerNotCreated: secret not found", create_secret),
     ("NAME: KeyMismatch: the key file is missing", restore_key),
     ("give NAME the member key", restore_key),

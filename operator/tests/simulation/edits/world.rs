@@ -39,6 +39,10 @@ pub(super) enum Edit {
     Expel,
     /// The other organisation lists it at a wrong address.
     MistypeAddress,
+    /// Each organisation whose conditions name a time for `spec.readmit` writes it there.
+    Readmit,
+    /// The manifest of its organisation lacks `spec.federation`.
+    DropFederation,
 }
 
 pub(super) struct World {
@@ -123,15 +127,35 @@ impl World {
                 for federation in
                     self.organisations.iter_mut().flat_map(|it| &mut it.edit().federation)
                 {
-                    federation.members.retain(|it| it.name != name || edit != Edit::Expel);
-                    for member in federation.members.iter_mut().filter(|it| it.name == name) {
+                    let Some(members) = &mut federation.members else { continue };
+                    members.retain(|it| it.name != name || edit != Edit::Expel);
+                    for member in members.iter_mut().filter(|it| it.name == name) {
                         member.endpoint = "typo.example:9987".into();
                     }
                 }
             }
+            Edit::Readmit => assert!(self.readmit(name), "{}", self.describe()),
+            Edit::DropFederation => self.owner(name).edit().federation = None,
             Edit::Add(_) | Edit::Remove | Edit::LoseVolume => {}
         }
         self.publish();
+    }
+
+    /// Returns whether a condition has asked for it.
+    pub(super) fn readmit(&mut self, name: &str) -> bool {
+        let words = format!("spec.readmit.{name} to \"");
+        let mut was_asked = false;
+        for organisation in &mut self.organisations {
+            let asked = organisation
+                .conditions()
+                .find_map(|condition| condition.message.split_once(&words));
+            let Some((_, rest)) = asked else { continue };
+            let mut spec = json!(organisation.spec());
+            spec["readmit"][name] = rest.split('"').next().into();
+            *organisation.edit() = from_value(spec).unwrap();
+            was_asked = true;
+        }
+        was_asked
     }
 
     pub(super) fn specs(&self) -> Vec<BlockchainClusterSpec> {
@@ -181,7 +205,12 @@ impl World {
             if name.starts_with(&organisation.namespace) {
                 continue;
             }
-            let members = &mut organisation.edit().federation.as_mut().unwrap().members;
+            let members = organisation
+                .edit()
+                .federation
+                .get_or_insert_default()
+                .members
+                .get_or_insert_default();
             members.retain(|it| it.name != name);
             if let Some((it, power)) = elected.as_ref().zip(power) {
                 let keys = [it.consensus_key, it.member_key].map(|key| key.to_string());

@@ -63,7 +63,9 @@ impl Organisation {
             "memberKey": cairn_keys::load(self.key_file()).unwrap().public(),
             "endpoint": format!("10.0.0.{}:9987", self.seed),
         })];
-        for mut other in live["spec"]["federation"]["members"].as_array().unwrap().clone() {
+        for mut other in
+            live["spec"]["federation"]["members"].as_array().cloned().unwrap_or_default()
+        {
             other.as_object_mut().unwrap().remove("adminDomain");
             other["role"] = "External".into();
             members.push(other);
