@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: c8bf2fc968e24bfef3f996464fbdfffa
+    cairndb.io/schema-hash: ac4ca6a5df376c44536a9c9e6f329151
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -826,8 +826,8 @@ spec:
                       restore:
                         description: >-
                           A backup that the validators begin with, after all volumes of the ledger were
-                          lost. Each validator needs its earlier member key in memberKeySecret. None by
-                          default.
+                          lost. Each validator needs its earlier member key, by memberKeys or
+                          memberKeySecret. None by default.
                         properties:
                           from:
                             description: >-
@@ -1367,6 +1367,12 @@ spec:
                     x-kubernetes-validations:
                     - message: must be 1ms to 500ms, for example "200ms"
                       rule: self.matches('^([1-9][0-9]?|[1-4][0-9]{2}|500)ms$')
+                  memberKeys:
+                    description: Where new validators keep their member keys.
+                    enum:
+                    - Volumes
+                    - Secrets
+                    type: string
                   monitoring:
                     default:
                       podMonitor: false
@@ -3755,9 +3761,9 @@ spec:
                           type: object
                         memberKeySecret:
                           description: >-
-                            A Secret with the member's private key. By default the validator creates the
-                            key on its volume. Another key restarts the validator, which votes again when the
-                            others have elected that key.
+                            A Secret with the member's private key. By default spec.memberKeys decides
+                            where it is. Another key restarts the validator, which votes again when the others
+                            have elected that key.
                           properties:
                             key:
                               description: The key in the Secret.
@@ -4081,8 +4087,8 @@ spec:
                   message: each must be the name of one of spec.validators
                   rule: "!has(self.fencedValidators) || self.fencedValidators.all(f, self.validators.exists(v, v.name == f))"
                 - fieldPath: .validators
-                  message: "a backup has no keys: give each validator its earlier member key in memberKeySecret"
-                  rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
+                  message: "a backup has no keys: give each validator its earlier member key in memberKeySecret, or apply the saved Secrets and set memberKeys: Secrets"
+                  rule: "!has(self.bootstrap.restore) || (has(self.memberKeys) && self.memberKeys == 'Secrets') || self.validators.exists(v, has(v.memberKeySecret))"
                 - message: each of retention.except must be the name of one of spec.validators
                   rule: "!has(self.retention) || !has(self.retention.except) || self.retention.except.all(e, self.validators.exists(v, v.name == e))"
                 - message: "links need validators that vote for them: remove links"

@@ -6,4 +6,5 @@ metadata:
   name: fenced
 spec:
   validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}]
+  memberKeys: Secrets
   fencedValidators: [dave]

@@ -6,6 +6,7 @@ metadata:
   name: balanced
 spec:
   validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}]
+  memberKeys: Secrets
   api:
     service:
       type: LoadBalancer

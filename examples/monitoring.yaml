@@ -6,6 +6,7 @@ metadata:
   name: watched
 spec:
   validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}]
+  memberKeys: Secrets
   monitoring:
     podMonitor: true
     rules: true

@@ -14,6 +14,7 @@ spec:
     - name: bob
     - name: carol
     - name: dave
+  memberKeys: Secrets
   podOverrides:
     metadata:
       annotations: {sidecar.istio.io/inject: "false"}

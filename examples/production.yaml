@@ -1,23 +1,11 @@
 # Seven validators in three zones. Two may fail or be malicious at the same time.
-#
-# A backup has no keys. To restore it, the validators need their member keys, so these are in a Secret of which you
-# keep a copy:
-#
-#   mkdir keys && for name in alice bob carol dave erin frank grace; do cairn key new --out keys/$name.key; done
-#   kubectl create secret generic ledger-members --from-file=keys
 apiVersion: cairndb.io/v1alpha1
 kind: BlockchainCluster
 metadata:
   name: ledger
 spec:
-  validators:
-    - {name: alice, memberKeySecret: {name: ledger-members, key: alice.key}}
-    - {name: bob, memberKeySecret: {name: ledger-members, key: bob.key}}
-    - {name: carol, memberKeySecret: {name: ledger-members, key: carol.key}}
-    - {name: dave, memberKeySecret: {name: ledger-members, key: dave.key}}
-    - {name: erin, memberKeySecret: {name: ledger-members, key: erin.key}}
-    - {name: frank, memberKeySecret: {name: ledger-members, key: frank.key}}
-    - {name: grace, memberKeySecret: {name: ledger-members, key: grace.key}}
+  validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}, {name: erin}, {name: frank}, {name: grace}]
+  memberKeys: Secrets # keep a copy of them, because a backup has no keys
   storage:
     data:
       size: 200Gi # can only be increased later

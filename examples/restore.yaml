@@ -1,14 +1,11 @@
-# The ledger of backup.yaml, after all of its volumes were lost. It needs the same Secrets: bikes-members and bucket.
+# The ledger of backup.yaml, after all of its volumes were lost. Apply the saved Secrets and `bucket` first.
 apiVersion: cairndb.io/v1alpha1
 kind: BlockchainCluster
 metadata:
   name: bikes
 spec:
-  validators:
-    - {name: alice, memberKeySecret: {name: bikes-members, key: alice.key}}
-    - {name: bob, memberKeySecret: {name: bikes-members, key: bob.key}}
-    - {name: carol, memberKeySecret: {name: bikes-members, key: carol.key}}
-    - {name: dave, memberKeySecret: {name: bikes-members, key: dave.key}}
+  validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}]
+  memberKeys: Secrets
   bootstrap:
     restore:
       from: {url: s3://backups/bikes, credentialsSecret: bucket}

@@ -28,3 +28,4 @@ spec:
     - name: bob
     - name: carol
     - name: dave
+  memberKeys: Secrets

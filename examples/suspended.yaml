@@ -6,4 +6,5 @@ metadata:
   name: asleep
 spec:
   validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}]
+  memberKeys: Secrets
   suspend: true

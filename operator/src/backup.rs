@@ -23,6 +23,7 @@ use serde_json::Value;
 
 pub(crate) use deletion::{has_finalizer, remove_finalizer, set_finalizer};
 pub use plan::{BackupWrite, Change, plan};
+pub(crate) use progress::pod_problem;
 pub use rehearsal::rehearsal_status;
 pub(crate) use status::why_not_restorable;
 pub use status::{backup_status, schedule_status};
@@ -232,7 +233,7 @@ fn is_given_up(job: &Value) -> bool {
 }
 
 /// A condition of a Job, if it is true.
-fn job_condition<'a>(job: &'a Value, kind: &str) -> Option<&'a Value> {
+pub(crate) fn job_condition<'a>(job: &'a Value, kind: &str) -> Option<&'a Value> {
     let mut conditions = job["status"]["conditions"].as_array()?.iter();
     conditions.find(|condition| condition["type"] == kind && condition["status"] == "True")
 }

@@ -32,6 +32,7 @@ mod edits;
 mod federation;
 mod genesis;
 pub mod image;
+mod key_secrets;
 mod kinds;
 mod member_keys;
 mod membership;
@@ -53,6 +54,7 @@ pub use edits::{Listed, Outdated};
 pub(crate) use federation::{
     find_founder, members_can_change, newest_report, protocol, voting_power,
 };
+pub use key_secrets::KeySecrets;
 pub(crate) use member_keys::member_key_secret;
 pub use membership::{Joining, Membership, NewKeys, PowerChange};
 pub use observers::ExistingObservers;
@@ -108,6 +110,8 @@ pub struct Checked {
     pub approved_without: Vec<String>,
     /// How the spec's validators and those that vote differ.
     pub membership: Membership,
+    /// The Secrets of member keys that the spec does not name. `spec` has them filled in.
+    pub key_secrets: KeySecrets,
     /// The observers' key and volumes, as they exist.
     pub observers: ExistingObservers,
     /// How far the validators are on their way to `spec.order`.
@@ -239,6 +243,8 @@ impl Refusal {
 /// The refusals of the whole cluster. All problems of the fields are returned together; the genesis is checked only
 /// if there are none.
 pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked, Vec<Refusal>> {
+    let key_secrets = KeySecrets::find(cluster, observed);
+    let cluster = &key_secrets.fill(cluster);
     let name = cluster.cluster_name();
     let uid = cluster.uid().unwrap_or_default();
     let mut refusals = spec::check_fields(&cluster.spec);
@@ -296,6 +302,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
         approved: approval.update,
         approved_without: approval.without,
         membership,
+        key_secrets,
         observers: observers::find_existing(cluster, &name, observed),
         order_change: OrderChange::default(),
         store_change: StoreChange::default(),
@@ -315,6 +322,7 @@ fn check_validators(checked: &mut Checked, cluster: &BlockchainCluster, observed
     observers::skip_inadmissible(checked);
     checked.membership.unlisted_endpoints = unlisted::find_endpoints(checked, cluster, observed);
     checked.membership.addresses = addresses::find(checked, observed);
+    key_secrets::allow_new_keys(checked, cluster);
     member_keys::hold_changes(checked, cluster, observed);
     readmission::hold_elections_of_keys(checked, cluster);
     volumes::bar_validators(checked, observed);

@@ -31,6 +31,10 @@ pub const LABEL_SCHEDULE: &str = "cairndb.io/schedule";
 pub const LABEL_SHARDED_LEDGER: &str = "cairndb.io/sharded-ledger";
 /// Label of the objects and pods of a ledger's components: its name.
 pub const LABEL_COMPONENT_OF: &str = "cairndb.io/component-of";
+/// Label of the Secrets of a ledger, by which they are saved: its name.
+pub const LABEL_SECRET_OF: &str = "cairndb.io/secret-of";
+/// Label of the Secrets with member keys: the name of their ledger.
+pub const LABEL_MEMBER_KEY_OF: &str = "cairndb.io/member-key-of";
 /// Annotation: the hash of the manifest that was applied last.
 pub const ANNOTATION_APPLIED: &str = "cairndb.io/applied";
 /// Annotation of pod templates: a hash of the configuration, so that a changed one replaces the
@@ -55,6 +59,10 @@ pub const ANNOTATION_AWAITED: &str = "cairndb.io/awaited";
 pub const ANNOTATION_LISTED: &str = "cairndb.io/listed-members";
 /// Annotation of a claim whose volume has a member key from before its validator got a Secret.
 pub const ANNOTATION_HAS_MEMBER_KEY: &str = "cairndb.io/has-member-key";
+/// Annotation of the cluster: any text, whose change renews the certificates of its TiKV at once.
+pub const ANNOTATION_RENEW: &str = "cairndb.io/renew-certificates";
+/// Annotation of a claim: the Secret with the member key of its validator, unless the spec names another.
+pub const ANNOTATION_KEY_SECRET: &str = "cairndb.io/member-key-secret";
 /// Annotation of the cluster: the generation whose update a person has approved.
 pub const ANNOTATION_APPROVE: &str = "cairndb.io/approve-update";
 /// On a cluster: the id of the running chain to which its validators return with new volumes.
@@ -111,6 +119,8 @@ pub const LINKS_KEY: &str = "links.toml";
 pub const LINKS_CA_KEY: &str = "links-ca.crt";
 /// Key of the list in [`shard_list`].
 pub const SHARDS_KEY: &str = "shards.json";
+/// Key of the private key in [`member_key_secret`].
+pub const MEMBER_KEY_ENTRY: &str = "member.key";
 /// Name of the volume with the Secret of the member key.
 pub const VOLUME_MEMBER_KEY: &str = "member-key";
 /// The container that runs the validator.
@@ -252,6 +262,12 @@ impl ClusterName {
         format!("{}-tikv-store", self.name)
     }
 
+    /// The Secret with the authority that signs the certificates of TiKV.
+    #[must_use]
+    pub fn tikv_ca_secret(&self) -> String {
+        format!("{}-tikv-ca", self.name)
+    }
+
     /// The Secret with the certificate of PDs and stores.
     #[must_use]
     pub fn tikv_server_secret(&self) -> String {
@@ -369,6 +385,12 @@ impl ClusterName {
         ]);
         labels
     }
+}
+
+/// The Secret with the member key of a validator that names none.
+#[must_use]
+pub fn member_key_secret(ledger: &str, validator: &str) -> String {
+    format!("{ledger}-{validator}-member-key")
 }
 
 /// The ConfigMap with a ShardedLedger's list for clients.

@@ -103,6 +103,8 @@ pub struct PodDefaults {
     pub platform_user: bool,
     /// The namespace from which the operator connects to admin ports; any, if it is not known.
     pub operator_namespace: Option<String>,
+    /// The ClusterRole of the pods that make a ledger's Secrets.
+    pub secrets_role: String,
 }
 
 /// The part of a node's [`NodeStatus`] and [`NodeIdentity`] that decisions depend on. A pass is skipped only while the

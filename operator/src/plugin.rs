@@ -26,11 +26,13 @@ pub mod details;
 mod entry;
 mod federation;
 mod forward;
+mod key_secret;
 mod kubectl;
 mod newcomer;
 mod recover;
 mod reopen;
 mod report;
+mod save_keys;
 mod scratch;
 mod shards;
 pub mod status;
@@ -181,6 +183,11 @@ enum Members {
     },
     /// Print this organisation's validators as entries of the others' spec.federation.members
     Entry(entry::Arguments),
+    /// Copy the member keys that are only on volumes into Secrets, so that a backup can be restored
+    SaveKeys {
+        /// The BlockchainCluster
+        ledger: String,
+    },
 }
 
 impl Arguments {
@@ -264,6 +271,7 @@ fn run_members(kubectl: &Kubectl, command: &Members) -> Result<(), String> {
         }
         Members::Remove { member, writer } => validators::remove(kubectl, member, *writer),
         Members::Entry(arguments) => entry::print(kubectl, arguments),
+        Members::SaveKeys { ledger } => save_keys::run(kubectl, ledger),
     }
 }
 

@@ -1,6 +1,7 @@
 //! `cairn-operator task`: what the pods of a ledger's components run. Each task has only the Secrets that its pod
 //! mounts. The flags are no interface: the operator writes them for its own image.
 
+pub mod secrets;
 mod tikv;
 
 use std::{error::Error, process::ExitCode};
@@ -18,6 +19,7 @@ pub struct Arguments {
 enum Task {
     /// Prepare or accompany a server of a managed TiKV
     Tikv(tikv::Arguments),
+    Secrets(secrets::Arguments),
 }
 
 impl Arguments {
@@ -39,6 +41,7 @@ impl Task {
     async fn run(self) -> Result<(), Box<dyn Error>> {
         match self {
             Self::Tikv(arguments) => arguments.run().await,
+            Self::Secrets(arguments) => Ok(arguments.run().await?),
         }
     }
 }

@@ -18,7 +18,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("names",     &[]),
     ("crd",       &["names"]),
     ("backup",    &["condition", "crd", "health", "manifest", "names", "objects", "observe"]),
-    ("components", &["check", "condition", "crd", "health", "manifest", "names", "objects", "observe", "quantity"]),
+    ("components", &["backup", "check", "condition", "crd", "health", "manifest", "names", "objects", "observe", "quantity"]),
     ("shards",    &["condition", "crd", "manifest", "names", "objects"]),
 ];
 

@@ -17,6 +17,9 @@ mod federation;
 #[path = "simulation/gitops.rs"]
 mod gitops;
 #[cfg(test)]
+#[path = "simulation/key_secrets.rs"]
+mod key_secrets;
+#[cfg(test)]
 #[path = "simulation/monitoring.rs"]
 mod monitoring;
 #[path = "simulation/observers.rs"]

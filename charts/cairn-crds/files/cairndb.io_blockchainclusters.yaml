@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 4c952bf1195ef698571bc013a002db89
+    cairndb.io/schema-hash: 6f6753f6e05dc8230a06079e4e89d2cb
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -545,8 +545,8 @@ spec:
                   restore:
                     description: >-
                       A backup that the validators begin with, after all volumes of the ledger were
-                      lost. Each validator needs its earlier member key in memberKeySecret. None by
-                      default.
+                      lost. Each validator needs its earlier member key, by memberKeys or
+                      memberKeySecret. None by default.
                     properties:
                       from:
                         description: >-
@@ -1583,6 +1583,12 @@ spec:
                 x-kubernetes-validations:
                 - message: must be 1ms to 500ms, for example "200ms"
                   rule: self.matches('^([1-9][0-9]?|[1-4][0-9]{2}|500)ms$')
+              memberKeys:
+                description: Where new validators keep their member keys.
+                enum:
+                - Volumes
+                - Secrets
+                type: string
               monitoring:
                 default:
                   podMonitor: false
@@ -3971,9 +3977,9 @@ spec:
                       type: object
                     memberKeySecret:
                       description: >-
-                        A Secret with the member's private key. By default the validator creates the
-                        key on its volume. Another key restarts the validator, which votes again when the
-                        others have elected that key.
+                        A Secret with the member's private key. By default spec.memberKeys decides
+                        where it is. Another key restarts the validator, which votes again when the others
+                        have elected that key.
                       properties:
                         key:
                           description: The key in the Secret.
@@ -4297,8 +4303,8 @@ spec:
               message: each must be the name of one of spec.validators
               rule: "!has(self.fencedValidators) || self.fencedValidators.all(f, self.validators.exists(v, v.name == f))"
             - fieldPath: .validators
-              message: "a backup has no keys: give each validator its earlier member key in memberKeySecret"
-              rule: "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))"
+              message: "a backup has no keys: give each validator its earlier member key in memberKeySecret, or apply the saved Secrets and set memberKeys: Secrets"
+              rule: "!has(self.bootstrap.restore) || (has(self.memberKeys) && self.memberKeys == 'Secrets') || self.validators.exists(v, has(v.memberKeySecret))"
             - message: each of retention.except must be the name of one of spec.validators
               rule: "!has(self.retention) || !has(self.retention.except) || self.retention.except.all(e, self.validators.exists(v, v.name == e))"
             - message: "links need validators that vote for them: remove links"
@@ -4553,6 +4559,21 @@ spec:
                     endpoint:
                       description: The address of its mesh port for other organisations, as host:port.
                       type: string
+                    keySecret:
+                      description: >-
+                        The Secret with its member key, if the spec names none and the key is not on
+                        its volume.
+                      properties:
+                        name:
+                          description: Its name.
+                          type: string
+                        need:
+                          description: "New: the Job may make it. Required: it has the key of this validator, and is never made again. Possible: the validator returns to an earlier volume, and uses the Secret if there is one."
+                          type: string
+                      required:
+                      - name
+                      - need
+                      type: object
                     lag:
                       description: >-
                         How far a validator is behind the highest block, in coarse steps that rarely
@@ -4713,8 +4734,27 @@ spec:
               secrets:
                 description: The Secrets that a Job makes for this ledger.
                 properties:
+                  absent:
+                    description: The Secrets that it has neither found nor made.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   gatewayFingerprint:
-                    description: The fingerprint of the secret in the Secret NAME-gateway-secret.
+                    description: The fingerprint of the gateway's secret, as the Job has last found it.
+                    type: string
+                  present:
+                    description: >-
+                      The Secrets that the Job has made or found. Keep a copy of them outside the
+                      Kubernetes cluster.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  renewal:
+                    description: >-
+                      A hash of the value of the annotation cairndb.io/renew-certificates for which
+                      they were last renewed.
                     type: string
                   state:
                     default:
@@ -4722,7 +4762,7 @@ spec:
                       observedGeneration: 0
                       ready: false
                       reason: ""
-                    description: Whether it works as the spec describes.
+                    description: Whether the ledger has all of its Secrets.
                     properties:
                       message:
                         default: ""
@@ -4742,6 +4782,10 @@ spec:
                         description: The cause, as the reason of a condition.
                         type: string
                     type: object
+                  tikvCertificatesExpire:
+                    description: When the first of TiKV's certificates expires.
+                    format: date-time
+                    type: string
                 type: object
               store:
                 description: "Where the validators have their blocks: Embedded, TiKV, or Mixed during a change. Absent if their image cannot change its store."

@@ -51,3 +51,8 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- toYaml .context }}
 {{- end }}
 {{- end }}
+
+{{/* The ClusterRole of the Jobs that make the ledgers' Secrets. */}}
+{{- define "cairn-operator.secretsRole" -}}
+{{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-secrets
+{{- end }}

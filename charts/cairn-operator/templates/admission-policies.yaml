@@ -61,6 +61,7 @@ spec:
       message: "MixedProtocols: until all validators are updated, some serve HTTP and some HTTPS; to switch all at once, change api.tls together with suspend: true"
     - expression: >-
         oldObject == null || oldObject.spec.validators.all(old, !has(old.memberKeySecret) ||
+        (object.spec.?memberKeys.orValue('') == 'Secrets' && old.memberKeySecret.name == object.metadata.name + '-' + old.name + '-member-key') ||
         object.spec.validators.all(v, v.name != old.name || has(v.memberKeySecret)))
       message: "MemberKeySecretDropped: a validator had a memberKeySecret and has none now; a merge patch replaces the whole list, so repeat the field"
 ---

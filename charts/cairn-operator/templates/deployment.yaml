@@ -62,6 +62,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: CAIRN_SECRETS_ROLE
+              value: {{ include "cairn-operator.secretsRole" . }}
             - name: CAIRN_OWN_IMAGE
               value: {{ include "cairn-operator.image" (dict "image" .Values.image "root" .) }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}

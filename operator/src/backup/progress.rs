@@ -80,7 +80,7 @@ pub(super) fn has_started(pod: &Value) -> bool {
 }
 
 /// Why a pod failed, or cannot start.
-pub(super) fn pod_problem(pod: &Value) -> Option<Explanation> {
+pub(crate) fn pod_problem(pod: &Value) -> Option<Explanation> {
     // Another container matters only while it holds up the commands. The exit code of a sidecar that was
     // stopped afterwards means nothing.
     let mut relevant =

@@ -146,7 +146,7 @@ fn status_from_job(job: &Value, progress: &JobProgress) -> LedgerBackupStatus {
 pub(crate) fn why_not_restorable(cluster: &BlockchainCluster) -> Option<&str> {
     let restorable = ConditionType::Restorable.find_in(cluster.conditions())?;
     (ConditionStatus::parse(&restorable.status) == ConditionStatus::False)
-        .then_some(&restorable.message)
+        .then(|| restorable.message.trim_start_matches("not restorable: "))
 }
 
 /// Returns `None` for a backup that has not completed, or about which there is nothing to say. An `obstacle` to a

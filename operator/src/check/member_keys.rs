@@ -40,6 +40,10 @@ pub(super) fn hold_changes(
         if present_secret == validator.member_key_secret {
             continue;
         }
+        // `kubectl cairn members save-keys` has copied the key from the volume.
+        if present_secret.is_none() && checked.key_secrets.derived.contains_key(name) {
+            continue;
+        }
         let refusal = readmission::refuse_place(cluster, validator).or_else(|| {
             let why = why_held(checked, validator, observed)?;
             Some(refuse_change(checked, name, present_secret.as_ref(), why))

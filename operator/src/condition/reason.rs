@@ -246,6 +246,10 @@ reasons! {
     SomeKeysOnVolumes,
     /// Member keys that a restore needs exist only on volumes.
     MemberKeysOnVolumes,
+    /// A Secret on which the chain may depend is missing, and is not made again.
+    SecretMissing,
+    /// The Job that makes and renews the ledger's Secrets fails.
+    SecretsJobFailed,
 
     // Volumes.
 

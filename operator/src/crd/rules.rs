@@ -253,8 +253,8 @@ pub(super) fn one_bootstrap() -> Rule {
 /// A backup has no keys, and the chain knows its validators by their member keys.
 pub(super) fn restore_has_member_keys() -> Rule {
     rule(
-        "!has(self.bootstrap.restore) || self.validators.exists(v, has(v.memberKeySecret))",
-        "a backup has no keys: give each validator its earlier member key in memberKeySecret",
+        "!has(self.bootstrap.restore) || (has(self.memberKeys) && self.memberKeys == 'Secrets') || self.validators.exists(v, has(v.memberKeySecret))",
+        "a backup has no keys: give each validator its earlier member key in memberKeySecret, or apply the saved Secrets and set memberKeys: Secrets",
     )
     .field_path(".validators")
 }

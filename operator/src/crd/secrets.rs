@@ -1,18 +1,102 @@
-//! The public facts of the ledger's Secrets.
+//! `spec.memberKeys`, and what the status says of the Secrets that a ledger's Job makes.
 
-use kube::KubeSchema;
+use std::collections::BTreeSet;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::{KubeSchema, ResourceExt};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::ComponentState;
+use super::{BlockchainCluster, BlockchainClusterSpec, SecretKeyRef, ValidatorSpec};
+use crate::names::{LABEL_SHARDED_LEDGER, MEMBER_KEY_ENTRY, member_key_secret};
 
-/// The public facts of the ledger's Secrets.
+/// Where new validators keep their member keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum MemberKeyPlace {
+    /// On their volumes.
+    Volumes,
+    /// In Secrets that a Job makes.
+    Secrets,
+}
+
+/// The Secret with the member key of a validator that has no memberKeySecret.
+#[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeySecret {
+    /// Its name.
+    pub name: String,
+    /// New: the Job may make it. Required: it has the key of this validator, and is never made again. Possible:
+    /// the validator returns to an earlier volume, and uses the Secret if there is one.
+    #[schemars(with = "String")]
+    pub need: SecretNeed,
+}
+
+impl KeySecret {
+    /// The entry with the key, unless the key may be on the volume.
+    pub(crate) fn reference(&self) -> Option<SecretKeyRef> {
+        (self.need != SecretNeed::Possible)
+            .then(|| SecretKeyRef { name: self.name.clone(), key: MEMBER_KEY_ENTRY.into() })
+    }
+}
+
+/// What the absence of a Secret means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SecretNeed {
+    /// It has never existed, and is to be made.
+    New,
+    /// It is lost, and a person has to bring it back.
+    Required,
+    /// The ledger does without it.
+    Possible,
+}
+
+/// What the Job that makes the Secrets has reported.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretsStatus {
-    /// Whether it works as the spec describes.
+    /// Whether the ledger has all of its Secrets.
     #[serde(default)]
-    pub state: ComponentState,
-    /// The fingerprint of the secret in the Secret NAME-gateway-secret.
+    pub state: super::ComponentState,
+    /// The Secrets that the Job has made or found. Keep a copy of them outside the Kubernetes cluster.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    pub present: BTreeSet<String>,
+    /// The Secrets that it has neither found nor made.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    pub absent: BTreeSet<String>,
+    /// The fingerprint of the gateway's secret, as the Job has last found it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway_fingerprint: Option<String>,
+    /// When the first of TiKV's certificates expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tikv_certificates_expire: Option<Time>,
+    /// A hash of the value of the annotation cairndb.io/renew-certificates for which they were last renewed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renewal: Option<String>,
+}
+
+impl BlockchainClusterSpec {
+    /// Whether a Job makes the member keys of new validators.
+    pub(crate) fn has_keys_in_secrets(&self) -> bool {
+        self.member_keys == Some(MemberKeyPlace::Secrets)
+    }
+}
+
+impl BlockchainCluster {
+    /// What the stored status says of the Secret of a validator that names none.
+    pub(crate) fn recorded_key_secret(&self, validator: &str) -> Option<&KeySecret> {
+        self.recorded_members().iter().find(|member| member.name == validator)?.key_secret.as_ref()
+    }
+
+    /// A validator with the Secret that the stored status has for it, unless it names one.
+    pub(crate) fn with_key_secret(&self, validator: &ValidatorSpec) -> ValidatorSpec {
+        let recorded = || self.recorded_key_secret(&validator.name)?.reference();
+        let member_key_secret = validator.member_key_secret.clone().or_else(recorded);
+        ValidatorSpec { member_key_secret, ..validator.clone() }
+    }
+
+    /// If this is a shard: the Secret in which the chart cairn-cluster 0.3 kept a validator's key for all shards.
+    pub(crate) fn key_secret_of_all_shards(&self, validator: &str) -> Option<String> {
+        Some(member_key_secret(self.labels().get(LABEL_SHARDED_LEDGER)?, validator))
+    }
 }

@@ -73,6 +73,12 @@ pub struct BlockchainClusterSpec {
     #[x_kube(validation = rules::mesh_service_names_are_free())]
     pub validators: Vec<ValidatorSpec>,
 
+    /// Where a new validator without memberKeySecret keeps its member key: Volumes, or Secrets, without which no
+    /// backup can be restored. A Job makes the Secret LEDGER-VALIDATOR-member-key unless it exists. A change affects
+    /// no validator that exists. Volumes by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member_keys: Option<super::MemberKeyPlace>,
+
     /// The validators of this ledger that other organisations run. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub federation: Option<FederationSpec>,
@@ -334,8 +340,8 @@ pub struct ValidatorSpec {
     #[serde(default = "one")]
     #[schemars(range(min = 1, max = u32::MAX))]
     pub power: u32,
-    /// A Secret with the member's private key. By default the validator creates the key on its
-    /// volume. Another key restarts the validator, which votes again when the others have elected that key.
+    /// A Secret with the member's private key. By default spec.memberKeys decides where it
+    /// is. Another key restarts the validator, which votes again when the others have elected that key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key_secret: Option<SecretKeyRef>,
     /// A container that signs with a member key in a KMS or HSM. memberKeySecret then holds a signer file
@@ -457,7 +463,7 @@ pub struct BootstrapSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub genesis_ref: Option<ConfigMapKeyRef>,
     /// A backup that the validators begin with, after all volumes of the ledger were lost. Each
-    /// validator needs its earlier member key in memberKeySecret. None by default.
+    /// validator needs its earlier member key, by memberKeys or memberKeySecret. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreSpec>,
 }

@@ -162,6 +162,9 @@ pub struct MemberStatus {
     /// Its member's public key, base58.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key: Option<String>,
+    /// The Secret with its member key, if the spec names none and the key is not on its volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_secret: Option<super::KeySecret>,
     /// Its voting power.
     #[serde(default)]
     pub power: u32,

@@ -7,7 +7,7 @@ use kube::{Resource, ResourceExt};
 
 use crate::{
     check::{
-        Checked, ExistingObservers, Membership, OrderChange, PodDefaults, StoreChange,
+        Checked, ExistingObservers, KeySecrets, Membership, OrderChange, PodDefaults, StoreChange,
         image::resolve,
     },
     crd::BlockchainCluster,
@@ -29,7 +29,7 @@ impl Checked {
             owner: cluster.controller_owner_ref(&()).unwrap_or_default(),
             uid: cluster.uid().unwrap_or_default(),
             generation: cluster.metadata.generation.unwrap_or_default(),
-            spec: cluster.spec.clone(),
+            spec: KeySecrets::assume(cluster).spec,
             has_default_requests: false,
             founded: genesis.is_some(),
             protocol: genesis.as_ref().map(Genesis::protocol),
@@ -39,6 +39,7 @@ impl Checked {
             genesis,
             waiting_for: String::new(),
             membership: Membership::default(),
+            key_secrets: KeySecrets::default(),
             observers: ExistingObservers::default(),
             order_change: OrderChange::default(),
             store_change: StoreChange::default(),

@@ -19,7 +19,10 @@ use crate::{
     check::Checked,
     crd::{ValidatorSpec, VolumeSpec},
     manifest::{Kind, Manifest, hash},
-    names::{ANNOTATION_HAS_MEMBER_KEY, ANNOTATION_TEMPLATE, CONFIG_KEY, GENESIS_KEY, LABEL_CHAIN},
+    names::{
+        ANNOTATION_HAS_MEMBER_KEY, ANNOTATION_KEY_SECRET, ANNOTATION_TEMPLATE, CONFIG_KEY,
+        GENESIS_KEY, LABEL_CHAIN,
+    },
 };
 
 /// How many earlier pod templates the API server keeps.
@@ -84,6 +87,9 @@ pub fn claim(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
         retained_manifest(checked, Kind::PersistentVolumeClaim, name, Some(&validator.name), body);
     if checked.membership.keys_on_volumes.contains(&validator.name) {
         claim.value["metadata"]["annotations"][ANNOTATION_HAS_MEMBER_KEY] = "true".into();
+    }
+    if let Some(secret) = checked.key_secrets.remembered.get(&validator.name) {
+        claim.value["metadata"]["annotations"][ANNOTATION_KEY_SECRET] = secret.as_str().into();
     }
     claim
 }

@@ -99,7 +99,9 @@ impl<'a> PlanInput<'a> {
     pub(super) fn changeable_validators(&self) -> impl Iterator<Item = &'a ValidatorSpec> {
         let checked = self.checked;
         let validators = checked.spec.validators.iter();
-        validators.filter(|validator| !checked.barred.contains_key(&validator.name))
+        validators.filter(|ValidatorSpec { name, .. }| {
+            !checked.barred.contains_key(name) && !checked.key_secrets.awaited.contains(name)
+        })
     }
 
     pub(super) fn desired_stateful_set(&self, validator: &ValidatorSpec) -> &Manifest {

@@ -73,6 +73,7 @@ pub(super) fn apply_stateful_sets(input: &PlanInput<'_>) -> Vec<PlanStep> {
         }
         let desired = input.desired_stateful_set(validator);
         match input.live_stateful_set(validator) {
+            None if input.checked.key_secrets.awaited.contains(&validator.name) => {}
             None if waits_for_backup(input, validator) => {}
             // A later pass creates the StatefulSet again, once it is gone.
             Some(live) if is_being_deleted(live) => {}

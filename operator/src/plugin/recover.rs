@@ -77,7 +77,7 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
     let discard = (arguments.discard_undecided && keeps_no_block).then_some("--discard-undecided");
     for validator in &validators {
         let pod = cluster.cluster_name().pod(&validator.name);
-        let key = member_key_path(validator);
+        let key = member_key_path(&cluster.with_key_secret(validator));
         let mut sign = vec!["cairn", "federation", "recover", "sign", "-", "--key", &key];
         sign.extend(["--record", DATA_DIRECTORY]);
         sign.extend(arguments.replace.then_some("--replace"));

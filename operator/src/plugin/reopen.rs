@@ -259,7 +259,7 @@ impl<'a> ComparedLink<'a> {
         validator: &ValidatorSpec,
     ) -> Result<Election, String> {
         let pod = self.from.cluster.cluster_name().pod(&validator.name);
-        let key = member_key_path(validator);
+        let key = member_key_path(&self.from.cluster.with_key_secret(validator));
         let other = client_url(&self.to.cluster.cluster_name(), &self.to.cluster.spec.api);
         let mut line =
             vec!["exec", "--stdin", &pod, "--", "cairn", "link", "reopen", &self.to.name];

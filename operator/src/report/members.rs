@@ -138,6 +138,10 @@ fn add_local_state(input: &ReportInput<'_>, member: &mut MemberStatus) {
     if input.observed.has_object(Kind::PersistentVolumeClaim, &claim) {
         member.claim = Some(claim);
     }
+    member.key_secret = match input.checked() {
+        Some(checked) => checked.key_secrets.derived.get(&member.name).cloned(),
+        None => input.cluster.recorded_key_secret(&member.name).cloned(),
+    };
     // Such a validator can never get a vote, so it has no pod.
     if member.role == MemberRole::Pending && !input.members_can_change() {
         return;

@@ -16,13 +16,11 @@ use crate::{
 
 const TYPE: ConditionType = ConditionType::Restorable;
 
-const REMEDY: &str = "give each of them a memberKeySecret, keep a copy of it outside this Kubernetes cluster, and back up again";
-
 /// `None` without a chain or without validators. Other organisations are taken to keep their keys.
 pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {
     let power = input.power?;
     if !input.members_can_change() {
-        let message = "a restored chain of protocol 1 cannot continue, because its consensus keys never change: set spec.chain.protocol to 3, and back up again";
+        let message = "not restorable: a restored chain of protocol 1 cannot continue, because its consensus keys never change: set spec.chain.protocol to 3, and back up again";
         return Some(Finding::new(TYPE, False, Reason::ProtocolTooOld, message));
     }
     let validators = input.effective_spec().validators.iter();
@@ -36,12 +34,15 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {
     }
     let kept = power.total - lost.iter().map(|name| power.held_by(name)).sum::<u64>();
     let cause = format!("the member keys of {} would be lost with the volumes", lost.join(", "));
+    let remedy =
+        format!("run kubectl cairn members save-keys {}", input.cluster.cluster_name().name);
     Some(if power.is_quorum(kept) {
         let step = format!("kubectl cairn recover --without {}", lost.join(","));
-        let message = format!("{cause}, so a restore would wait for {step}: {REMEDY}");
+        let message = format!("{cause}, so a restore would wait for {step}: {remedy}");
         Finding::new(TYPE, True, Reason::SomeKeysOnVolumes, message)
     } else {
-        let message = format!("{cause}, so no backup could continue the chain: {REMEDY}");
+        let message =
+            format!("not restorable: {cause}, so no backup could continue the chain: {remedy}");
         Finding::new(TYPE, False, Reason::MemberKeysOnVolumes, message)
     })
 }
@@ -60,5 +61,8 @@ fn has_key_on_volume(input: &ReportInput<'_>, validator: &ValidatorSpec) -> bool
         let membership = &checked.membership;
         membership.keys_on_volumes.contains(name) && membership.new_keys.contains_key(name)
     });
-    validator.member_key_secret.is_none() || awaits_restart || awaits_election
+    // A spec that is refused lacks the Secrets that follow from `memberKeys`.
+    let is_recorded = input.checked().is_none()
+        && input.cluster.with_key_secret(validator).member_key_secret.is_some();
+    (validator.member_key_secret.is_none() && !is_recorded) || awaits_restart || awaits_election
 }

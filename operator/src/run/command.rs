@@ -38,6 +38,10 @@ pub struct Arguments {
     #[arg(long, env = "CAIRN_OWN_IMAGE", default_value = concat!("cairn-operator:", env!("CARGO_PKG_VERSION")))]
     own_image: String,
 
+    /// ClusterRole with which the Job of a ledger may create and update Secrets
+    #[arg(long, env = "CAIRN_SECRETS_ROLE", default_value = "cairn-operator-cairn-system-secrets")]
+    secrets_role: String,
+
     /// Secret to pull images of validators with, if their cluster names none; several with commas or by
     /// repeating the flag
     #[arg(long = "pull-secret", env = "CAIRN_PULL_SECRETS", value_delimiter = ',')]
@@ -161,6 +165,7 @@ impl Arguments {
                     .collect(),
                 platform_user: self.platform_user,
                 operator_namespace: self.own_namespace,
+                secrets_role: self.secrets_role,
             },
             concurrency: usize::from(self.concurrency),
             probe_timeout: Duration::from_secs(self.probe_timeout),

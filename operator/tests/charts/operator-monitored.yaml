@@ -104,14 +104,18 @@ rules:
     verbs: [list, watch, create, patch]
   - apiGroups: [batch]
     resources: [cronjobs]
-    verbs: [list, create, patch]
+    verbs: [list, create, patch, delete]
   # The gateway, and the account of the Job that makes a ledger's Secrets.
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, create, patch, delete]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [rolebindings]
-    verbs: [list]
+    verbs: [list, create, patch, delete]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterroles]
+    resourceNames: [demo-cairn-operator-charts-secrets]
+    verbs: [bind]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -195,6 +199,24 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters/scale]
     verbs: [get]
+---
+# Source: cairn-operator/templates/secrets-account.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-cairn-operator-charts-secrets
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create, update]
 ---
 # Source: cairn-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -381,6 +403,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: CAIRN_SECRETS_ROLE
+              value: demo-cairn-operator-charts-secrets
             - name: CAIRN_OWN_IMAGE
               value: ghcr.io/cairndb/cairn-operator@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
           ports:

@@ -104,6 +104,24 @@ rules:
     resources: [blockchainclusters/scale]
     verbs: [get]
 ---
+# Source: cairn-operator/templates/secrets-account.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: demo-cairn-operator-charts-secrets
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create, update]
+---
 # Source: cairn-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -193,14 +211,18 @@ rules:
     verbs: [list, watch, create, patch]
   - apiGroups: [batch]
     resources: [cronjobs]
-    verbs: [list, create, patch]
+    verbs: [list, create, patch, delete]
   # The gateway, and the account of the Job that makes a ledger's Secrets.
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, create, patch, delete]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [rolebindings]
-    verbs: [list]
+    verbs: [list, create, patch, delete]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterroles]
+    resourceNames: [demo-cairn-operator-charts-secrets]
+    verbs: [bind]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -288,14 +310,18 @@ rules:
     verbs: [list, watch, create, patch]
   - apiGroups: [batch]
     resources: [cronjobs]
-    verbs: [list, create, patch]
+    verbs: [list, create, patch, delete]
   # The gateway, and the account of the Job that makes a ledger's Secrets.
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, create, patch, delete]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [rolebindings]
-    verbs: [list]
+    verbs: [list, create, patch, delete]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterroles]
+    resourceNames: [demo-cairn-operator-charts-secrets]
+    verbs: [bind]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -532,6 +558,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: CAIRN_SECRETS_ROLE
+              value: demo-cairn-operator-charts-secrets
             - name: CAIRN_OWN_IMAGE
               value: ghcr.io/cairndb/cairn-operator:0.3.0
           ports:
@@ -633,6 +661,7 @@ spec:
       message: "MixedProtocols: until all validators are updated, some serve HTTP and some HTTPS; to switch all at once, change api.tls together with suspend: true"
     - expression: >-
         oldObject == null || oldObject.spec.validators.all(old, !has(old.memberKeySecret) ||
+        (object.spec.?memberKeys.orValue('') == 'Secrets' && old.memberKeySecret.name == object.metadata.name + '-' + old.name + '-member-key') ||
         object.spec.validators.all(v, v.name != old.name || has(v.memberKeySecret)))
       message: "MemberKeySecretDropped: a validator had a memberKeySecret and has none now; a merge patch replaces the whole list, so repeat the field"
 ---
@@ -681,13 +710,11 @@ spec:
     - name: changed
       expression: >-
         (variables.lists[0].filter(v, !(v in variables.lists[1])) + variables.lists[1].filter(v, !(v in variables.lists[0]))).map(v, string(v.name))
-    # An earlier chart has no annotation, so an apply from or to it may change no validator. Values that lack the
-    # whole list of members have lost a file, which is no edit.
+    # An earlier chart has no annotation, so an apply from or to it may change no validator.
     - name: edited
       expression: >-
         variables.lines.size() < 2 ? [] :
         (variables.lines[0].filter(l, !(l in variables.lines[1])) + variables.lines[1].filter(l, !(l in variables.lines[0])))
-        .filter(l, 'federation.members' in variables.lines[0] || !l.startsWith('federation.members'))
         .map(l, l.find('[\\[][^=]*'))
     - name: unedited
       expression: >-
@@ -847,6 +874,74 @@ spec:
         dyn(oldObject.spec).?template.orValue(oldObject.spec).?storage.?retention.?whenDeleted.orValue('Retain') == 'Delete'
       message: "whenDeleted is Retain, but the volumes would still be deleted with this ledger: try again when the operator has released them (status.ownsVolumes is gone), or set whenDeleted to Delete"
 ---
+# Source: cairn-operator/templates/secrets-account.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: demo-cairn-operator-charts-secrets
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    namespaceSelector:
+      matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: ["team-a","team-b"]}]
+    resourceRules:
+      - {apiGroups: [""], apiVersions: ["*"], operations: [CREATE, UPDATE], resources: [secrets]}
+  matchConditions:
+    - name: written-by-the-job-of-a-ledger
+      expression: request.userInfo.username.matches('^system:serviceaccount:.*-cairn-secrets-account$')
+  variables:
+    - name: ledger
+      expression: object.metadata.?labels[?'cairndb.io/secret-of'].orValue('')
+    - name: suffixes
+      expression: >-
+        request.operation == 'UPDATE' ? 'tikv-server|tikv-client' :
+        '[-a-z0-9]+-member-key|gateway-secret|gateway-keys|tikv-ca|tikv-server|tikv-client'
+  validations:
+    - expression: >-
+        request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':' + variables.ledger + '-cairn-secrets-account' &&
+        object.metadata.name.matches('^' + variables.ledger + '-(' + variables.suffixes + ')$') &&
+        object.?type.orValue('Opaque') in ['Opaque', 'kubernetes.io/tls']
+      message: "this account may only create the Secrets of its ledger, and renew its certificates"
+---
+# Source: cairn-operator/templates/secrets-account.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: demo-cairn-operator-charts-secrets-bindings
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [rbac.authorization.k8s.io], apiVersions: ["*"], operations: [CREATE, UPDATE, DELETE], resources: [rolebindings]}
+  matchConditions:
+    - name: written-by-the-operator
+      expression: request.userInfo.username == 'system:serviceaccount:charts:demo-cairn-operator'
+    # The operator sets a finalizer on a binding of its own.
+    - name: more-than-metadata-changes
+      expression: request.operation != 'UPDATE' || object.?subjects.orValue([]) != oldObject.?subjects.orValue([])
+  validations:
+    - expression: >-
+        [object, oldObject].all(b, b == null || (b.?subjects.orValue([]).size() == 1 && b.subjects.all(s,
+        s.kind == 'ServiceAccount' && s.?namespace.orValue('') == request.namespace && s.name.endsWith('-cairn-secrets-account')))) &&
+        (object == null || (object.roleRef.kind == 'ClusterRole' && object.roleRef.name == 'demo-cairn-operator-charts-secrets'))
+      message: "the operator may only bind demo-cairn-operator-charts-secrets, and only to the account of a ledger's Job"
+---
 # Source: cairn-operator/templates/admission-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -930,4 +1025,38 @@ metadata:
     helm.sh/chart: cairn-operator-0.3.0
 spec:
   policyName: demo-cairn-operator-charts-retention
+  validationActions: [Deny]
+---
+# Source: cairn-operator/templates/secrets-account.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: demo-cairn-operator-charts-secrets
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+spec:
+  policyName: demo-cairn-operator-charts-secrets
+  validationActions: [Deny]
+---
+# Source: cairn-operator/templates/secrets-account.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: demo-cairn-operator-charts-secrets-bindings
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+spec:
+  policyName: demo-cairn-operator-charts-secrets-bindings
   validationActions: [Deny]

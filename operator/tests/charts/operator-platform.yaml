@@ -98,14 +98,18 @@ rules:
     verbs: [list, watch, create, patch]
   - apiGroups: [batch]
     resources: [cronjobs]
-    verbs: [list, create, patch]
+    verbs: [list, create, patch, delete]
   # The gateway, and the account of the Job that makes a ledger's Secrets.
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, create, patch, delete]
   - apiGroups: [rbac.authorization.k8s.io]
     resources: [rolebindings]
-    verbs: [list]
+    verbs: [list, create, patch, delete]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterroles]
+    resourceNames: [ledgers-charts-secrets]
+    verbs: [bind]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [get, list, watch, create, patch, delete]
@@ -195,6 +199,27 @@ rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters/scale]
     verbs: [get]
+---
+# Source: cairn-operator/templates/secrets-account.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: ledgers-charts-secrets
+  annotations:
+    owner: platform
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+    team: ledger
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create, update]
 ---
 # Source: cairn-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -405,6 +430,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: CAIRN_SECRETS_ROLE
+              value: ledgers-charts-secrets
             - name: CAIRN_OWN_IMAGE
               value: mirror.example:5000/all/cairndb/cairn-operator:0.3.0
             - name: TZ

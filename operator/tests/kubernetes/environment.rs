@@ -38,6 +38,7 @@ const ASK: Duration = Duration::from_millis(40);
 const ASK_MAX: Duration = Duration::from_secs(180);
 
 pub(crate) const IMAGE: &str = "registry.test/cairn:1";
+pub(crate) const SECRETS_ROLE: &str = "cairn-operator-cairn-system-secrets";
 
 /// A namespace, and everything in it.
 pub(crate) struct Environment {
@@ -199,7 +200,10 @@ impl RunningOperator {
             own_image: "cairn-operator:test".into(),
             namespaces: vec![namespace.into()],
             default_image: IMAGE.into(),
-            pod_defaults: PodDefaults::default(),
+            pod_defaults: PodDefaults {
+                secrets_role: SECRETS_ROLE.into(),
+                ..PodDefaults::default()
+            },
             concurrency: 2,
             probe_timeout: Duration::from_secs(2),
             interval: look,
@@ -272,7 +276,7 @@ pub(crate) fn four_with(field: &str, value: Value) -> Value {
     spec
 }
 
-/// Installs the CRDs and the StorageClass once.
+/// Installs the CRDs, the StorageClass, and the role of the Job that makes Secrets, once.
 pub(crate) fn install(servers: &Servers) {
     static DONE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
     let mut done = DONE.lock().unwrap_or_else(PoisonError::into_inner);
@@ -286,5 +290,16 @@ pub(crate) fn install(servers: &Servers) {
             "provisioner": "test.cairndb.io/none", "allowVolumeExpansion": true,
         });
         servers.kubectl_with(&["apply", "-f", "-"], &class.to_string()).unwrap();
+        let chart = crate::charts::folder("cairn-operator");
+        let only = "--show-only=templates/secrets-account.yaml";
+        let line = [
+            "template",
+            "cairn-operator",
+            &chart,
+            "--namespace=cairn-system",
+            "--kube-version=1.35.0",
+            only,
+        ];
+        servers.kubectl_with(&["apply", "-f", "-"], &servers.helm(&line).unwrap()).unwrap();
     }
 }

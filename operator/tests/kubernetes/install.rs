@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::{
     charts::root,
-    environment::until,
+    environment::{SECRETS_ROLE, until},
     kubelet::{CLASS, Kubelet},
     servers::Servers,
 };
@@ -44,6 +44,8 @@ const TRANSCRIPTS: &[(&str, &[&str])] = &[
 #[rustfmt::skip]
 const GRANTED_FOR_LATER: &[(&str, &str)] = &[
     ("list /events", "asked for only while a validator has no pod"),
+    ("bind rbac.authorization.k8s.io/clusterroles", "checked when a RoleBinding is made, and no request of its own"),
+    ("delete batch/cronjobs", "for a ledger that gives up its TiKV"),
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -97,6 +99,7 @@ async fn the_first_steps_of_the_guide_work() {
     );
     crate::gateway::exercise(servers, "default").await;
     compare_rights(servers);
+    crate::secrets::check_bindings(servers, ACCOUNT);
     owners_of_claims_change_with_the_right_to_delete(servers).await;
     drop(operator);
 }
@@ -328,11 +331,12 @@ fn granted(servers: &'static Servers) -> BTreeSet<String> {
         ]);
         let list: Value = serde_json::from_str(&list.unwrap()).unwrap();
         for role in list["items"].as_array().unwrap() {
-            // These roles are for users.
+            // These roles are for users and Jobs.
             let labels = role["metadata"]["labels"].as_object().unwrap();
-            if labels
-                .keys()
-                .any(|label| label.starts_with("rbac.authorization.k8s.io/aggregate-to"))
+            if role["metadata"]["name"] == SECRETS_ROLE
+                || labels
+                    .keys()
+                    .any(|label| label.starts_with("rbac.authorization.k8s.io/aggregate-to"))
             {
                 continue;
             }

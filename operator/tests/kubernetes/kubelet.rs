@@ -29,6 +29,7 @@ use crate::cache::Cache;
 
 mod elections;
 mod pods;
+pub(crate) mod secrets;
 mod volumes;
 
 pub(crate) use volumes::CLASS;
@@ -93,6 +94,8 @@ struct State {
     /// The chain of each volume, by the claim's uid.
     volumes: BTreeMap<String, String>,
     claims: BTreeSet<String>,
+    /// The uids of the pods whose task has run.
+    ended_tasks: BTreeSet<String>,
     was_up: BTreeSet<String>,
     height: u64,
     watches_down: bool,

@@ -25,6 +25,7 @@ mod pods;
 mod process;
 mod scale;
 mod scenarios;
+mod secrets;
 mod series;
 mod servers;
 mod shards;

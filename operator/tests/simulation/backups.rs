@@ -168,7 +168,7 @@ fn backup_and_schedule_say_that_a_ledger_is_not_restorable_and_still_succeed() {
     (state.jobs, state.pods) = (vec![job], vec![pod]);
     let status = state.clusters[0].status.as_ref().expect("it has one");
     let restorable = ConditionType::Restorable.find_in(&status.conditions);
-    let words = format!("not restorable: {}", restorable.expect("it has one").message);
+    let words = format!("is {}", restorable.expect("it has one").message);
 
     let complete = &backup_status(&state, &running, None).conditions[0];
     assert_eq!((&*complete.status, &*complete.reason), ("True", "Completed"));

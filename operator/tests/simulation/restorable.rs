@@ -27,8 +27,13 @@ fn a_ledger_that_would_lose_member_keys_warns_and_stays_ready() {
     for (with_secret, power_of_last, protocol, expected) in [
         (4, 1, 3, "True MemberKeysKept"),
         (3, 1, 3, "True SomeKeysOnVolumes: the member keys of dave would"),
-        (3, 2, 3, "False MemberKeysOnVolumes: the member keys of dave would"),
-        (2, 1, 2, "False MemberKeysOnVolumes: the member keys of carol, dave would"),
+        (3, 2, 3, "False MemberKeysOnVolumes: not restorable: the member keys of dave would"),
+        (
+            2,
+            1,
+            2,
+            "False MemberKeysOnVolumes: not restorable: the member keys of carol, dave would",
+        ),
         (0, 1, 3, "False MemberKeysOnVolumes"),
         (4, 1, 1, "False ProtocolTooOld"),
     ] {
@@ -41,7 +46,9 @@ fn a_ledger_that_would_lose_member_keys_warns_and_stays_ready() {
         says(&simulation, "Degraded", "False");
         let shown = screen(&simulation.cluster, &Details::default(), simulation.now);
         assert_eq!(
-            shown.contains("and back up again\n    -> "),
+            ["save-keys demo", "back up again"]
+                .iter()
+                .any(|end| shown.contains(&format!("{end}\n    -> "))),
             expected != "True MemberKeysKept",
             "{shown}"
         );

@@ -48,8 +48,9 @@ mod tokens;
 mod tests;
 
 pub use address::{Network, NotANetwork};
+pub use cairn_keys::api::{GeneratedKey, generate_key};
 pub use issuer::{KeySource, OidcSettings, is_secure_url, read_authorities};
-pub use keys::{GeneratedKey, generate_key, is_key_name};
+pub use keys::is_key_name;
 pub use origins::{Origins, is_origin};
 pub use rates::Rate;
 pub use rights::Rights;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use cairn_base::clock;
+use cairn_keys::seed::Seed;
 use cairn_ledger::ids::Hash;
 use ring::hmac;
 use sha2::{Digest, Sha256};
@@ -21,7 +21,7 @@ const HARDENED: u32 = 1 << 31;
 
 /// The seed of the keys of any number of names. `Debug` shows only its fingerprint.
 #[derive(Clone)]
-pub struct MasterSecret(Hash);
+pub struct MasterSecret(Seed);
 
 /// A private key with its chain code.
 struct ExtendedKey {
@@ -32,22 +32,22 @@ struct ExtendedKey {
 impl MasterSecret {
     /// Makes a secret from the operating system's random numbers.
     pub fn generate() -> Self {
-        Self(Hash(clock::random()))
+        Self(Seed::generate())
     }
 
     /// Reads 64 hexadecimal digits, with any white space around them.
     pub fn parse(text: &str) -> Option<Self> {
-        text.trim().to_ascii_lowercase().parse().ok().map(Self)
+        Seed::parse(text).map(Self)
     }
 
     /// The text that [`Self::parse`] reads. Whoever has it can sign for every name.
     pub fn private_text(&self) -> String {
-        self.0.to_string()
+        self.0.private_text()
     }
 
     /// Tells secrets apart, and does not reveal them: the first 16 hexadecimal digits of the SHA-256 of the text.
     pub fn fingerprint(&self) -> String {
-        Hash(Sha256::digest(self.private_text()).into()).to_string()[..16].to_owned()
+        self.0.fingerprint()
     }
 
     /// The signing key of a name. Names are compared byte by byte.
@@ -68,7 +68,7 @@ impl MasterSecret {
     fn node(&self, kind: u32, name: &str) -> ExtendedKey {
         let hash: [u8; 32] = Sha256::digest(name).into();
         let indexes = hash.as_chunks::<4>().0.iter().map(|word| u32::from_be_bytes(*word));
-        let branch = ExtendedKey::master(&self.0.0).child(PURPOSE).child(kind);
+        let branch = ExtendedKey::master(self.0.bytes()).child(PURPOSE).child(kind);
         indexes.fold(branch, |parent, index| parent.child(index))
     }
 }
@@ -130,7 +130,7 @@ mod tests {
     /// Shares would be out of reach if these changed.
     #[test]
     fn names_keep_the_keys_of_the_reference() {
-        let secret = MasterSecret(Hash(std::array::from_fn(|at| at as u8)));
+        let secret = MasterSecret(Seed(Hash(std::array::from_fn(|at| at as u8))));
         let page = include_str!("../../../../docs/reference/gateway.md");
         assert!(page.contains(&secret.private_text()) && page.contains(&secret.fingerprint()));
         for name in ["treasury", "customers:4711"] {

@@ -3,8 +3,12 @@
 //!
 //! With the feature `member`, the module of that name also signs with a member key in a KMS or HSM.
 
+#[doc(hidden)]
+pub mod api;
 #[cfg(feature = "member")]
 pub mod member;
+#[doc(hidden)]
+pub mod seed;
 
 use std::{
     fs::{self, OpenOptions},

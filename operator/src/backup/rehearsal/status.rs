@@ -145,7 +145,8 @@ fn judge_run(cluster: &BlockchainCluster, run: &RehearsalRun) -> Explanation {
         return Explanation::new(Reason::BackupOutdated, message);
     }
     let validators = cluster.spec.validators.iter();
-    let without_secret = validators.filter(|validator| validator.member_key_secret.is_none());
+    let without_secret = validators
+        .filter(|validator| cluster.with_key_secret(validator).member_key_secret.is_none());
     let names: Vec<_> = without_secret.map(|validator| validator.name.as_str()).collect();
     if names.is_empty() {
         return Explanation::new(Reason::Restored, restored);

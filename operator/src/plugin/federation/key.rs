@@ -4,19 +4,16 @@ use std::path::PathBuf;
 
 use cairn_founding::{FoundingFile, for_shell, named};
 use cairn_ledger::{ids::PublicKey, signature::SigningKey};
-use k8s_openapi::api::core::v1::Secret;
-use serde_json::json;
 
 use super::{Run, running_chain};
 use crate::{
     crd::{BlockchainCluster, SecretKeyRef},
-    plugin::validators::position,
+    plugin::{key_secret, validators::position},
 };
 
-/// The Secret of a new ledger. The chart cairn-cluster gives it the same name.
+/// The Secret of a new ledger.
 pub(super) fn secret(run: &Run<'_>) -> SecretKeyRef {
-    let name = format!("{}-{}-member-key", run.ledger, run.validator);
-    SecretKeyRef { name, key: "member.key".into() }
+    key_secret::place(&run.ledger, &run.validator)
 }
 
 /// Provides the key of a ledger that Helm or a manifest has created. A Secret of another name, or for a signer,
@@ -32,7 +29,10 @@ pub(super) fn complete(
     if !is_first_run || run.own.writer.print || validator.member_key_signer.is_some() {
         return Ok(());
     }
-    match &validator.member_key_secret {
+    let mut members = cluster.recorded_members().iter();
+    let has_key = members.any(|member| member.name == run.validator && member.member_key.is_some());
+    let of_new_validator = (cluster.spec.has_keys_in_secrets() && !has_key).then(|| secret(run));
+    match &cluster.with_key_secret(validator).member_key_secret.or(of_new_validator) {
         Some(place) if *place == secret(run) || run.own.key.is_some() => provide(run, place, file),
         Some(_) => Ok(()),
         None => {
@@ -55,7 +55,7 @@ pub(super) fn provide(
     let writer = run.own.writer;
     let saved = read_saved(run)?;
     // People who deploy through Git may not read Secrets. `compare` checks the key of the pod later.
-    let stored = if writer.print { None } else { read_stored(run, place)? };
+    let stored = if writer.print { None } else { key_secret::read(run.kubectl, place)? };
     if let (Some(saved), Some(stored)) = (&saved, &stored)
         && saved.public() != stored.public()
     {
@@ -91,12 +91,7 @@ pub(super) fn provide(
             for_shell(&path.to_string_lossy())
         ));
     } else if !is_stored {
-        let manifest = json!({
-            "apiVersion": "v1", "kind": "Secret", "immutable": true,
-            "metadata": { "name": place.name, "labels": { "cairndb.io/member-key-of": run.ledger } },
-            "stringData": { &place.key: cairn_keys::file_text(&key, false) },
-        });
-        writer.create(run.kubectl, &manifest)?;
+        writer.create(run.kubectl, &key_secret::manifest(&run.ledger, place, &key))?;
     }
     Ok(())
 }
@@ -124,13 +119,6 @@ fn path(run: &Run<'_>) -> PathBuf {
 fn read_saved(run: &Run<'_>) -> Result<Option<SigningKey>, String> {
     let path = path(run);
     path.exists().then(|| cairn_keys::load(&path)).transpose().map_err(|error| error.to_string())
-}
-
-fn read_stored(run: &Run<'_>, place: &SecretKeyRef) -> Result<Option<SigningKey>, String> {
-    let Some(secret) = run.kubectl.find::<Secret>("secrets", &place.name)? else { return Ok(None) };
-    let bytes = secret.data.unwrap_or_default().remove(&place.key).unwrap_or_default();
-    let key = cairn_keys::parse(&String::from_utf8_lossy(&bytes.0));
-    key.map(Some).map_err(|why| format!("the Secret {}, {}: {why}", place.name, place.key))
 }
 
 fn differs(run: &Run<'_>, holder: &str) -> String {

@@ -23,6 +23,16 @@ fn every_example_is_accepted_without_unknown_fields() {
         assert!(answer.is_ok(), "{file}: {answer:?}");
         let listed = servers.kubectl(&["-n", &namespace, "get", "cairn", "-o", "name"]).unwrap();
         assert!(listed.contains(".cairndb.io/"), "{file}: {listed}");
+        for ledger in ["bcc", "shardedledgers"] {
+            let list = servers.kubectl(&["-n", &namespace, "get", ledger, "-o", "json"]).unwrap();
+            let list: Value = serde_json::from_str(&list).unwrap();
+            for item in list["items"].as_array().unwrap() {
+                let spec = item["spec"].get("template").unwrap_or(&item["spec"]);
+                let mut validators = spec["validators"].as_array().into_iter().flatten();
+                let names_all = validators.all(|entry| entry["memberKeySecret"].is_object());
+                assert!(names_all || spec["memberKeys"] == "Secrets", "{file} cannot be restored");
+            }
+        }
         taken.push(stem);
     }
     println!("taken: {taken:?}");

@@ -16,6 +16,7 @@ use super::{
 
 mod federation;
 mod reopen;
+mod save_keys;
 
 /// A ledger of a, b, c and d, and a directory at the front of the plugin's PATH.
 struct Ledger {

@@ -1,6 +1,6 @@
 //! Installations and upgrades on a real API server, where the charts see what exists.
 
-use std::{collections::BTreeSet, fs};
+use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
@@ -90,16 +90,6 @@ fn presets_make_member_keys_once_and_a_restore_finds_them() {
         release.helm(&["uninstall", "demo", "--wait"]).unwrap();
         release.apply(&chart, &restore).unwrap();
         assert_eq!(release.keys(ledger), keys);
-    }
-}
-
-#[test]
-fn the_examples_for_production_keep_member_keys_in_secrets() {
-    for example in ["examples/production.yaml", "examples/tikv.yaml"] {
-        let text = fs::read_to_string(root().join(example)).unwrap();
-        let ledger: Value = serde_saphyr::from_str(&text).unwrap();
-        let validators = ledger["spec"]["validators"].as_array().unwrap();
-        assert!(validators.iter().all(|it| it["memberKeySecret"].is_object()), "{example}");
     }
 }
 

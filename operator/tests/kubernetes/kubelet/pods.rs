@@ -19,7 +19,10 @@ impl Inner {
         pod: &Pod,
         claims: &BTreeMap<String, Arc<PersistentVolumeClaim>>,
     ) -> Result<(), kube::Error> {
-        // Tests end the pods of Jobs themselves.
+        if pod.labels().get("app.kubernetes.io/name").is_some_and(|name| name == "cairn-secrets") {
+            return self.run_secrets_task(pods, pod).await;
+        }
+        // Tests end the pods of other Jobs themselves.
         if !pod.labels().contains_key("cairndb.io/validator") {
             return Ok(());
         }

@@ -12,10 +12,8 @@ use std::{
     sync::Arc,
 };
 
-use cairn_base::clock;
-use cairn_ledger::ids::base58;
+use cairn_keys::api::{PREFIX, hash};
 use parking_lot::RwLock;
-use sha2::{Digest, Sha256};
 
 use super::{Rates, rights::Rights};
 use crate::files::{FileWatcher, set_rejected};
@@ -24,9 +22,6 @@ mod file;
 mod salvage;
 
 const LOG_TARGET: &str = "cairn_node::api::access::keys";
-
-/// The prefix of all keys, by which secret scanners recognise them.
-const PREFIX: &str = "cairn_";
 
 /// Maximum length of a key's name in bytes.
 const NAME_BYTES_MAX: usize = 64;
@@ -113,21 +108,6 @@ impl Keys {
     }
 }
 
-/// A new API key.
-pub struct GeneratedKey {
-    /// The secret that the client sends.
-    pub key: String,
-    /// The line for the key file, which has only the hash of the secret.
-    pub line: String,
-}
-
-/// Generates a key with all rights.
-pub fn generate_key(name: &str) -> GeneratedKey {
-    let key = format!("{PREFIX}{}", base58(&clock::random()));
-    let line = format!("{name} = {{ sha256 = \"{}\" }}", hex::encode(hash(&key)));
-    GeneratedKey { key, line }
-}
-
 /// Whether the text has the form of an API key.
 pub(super) fn is_key(text: &str) -> bool {
     text.starts_with(PREFIX)
@@ -143,14 +123,13 @@ fn is_name_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || character == '-' || character == '_'
 }
 
-fn hash(key: &str) -> [u8; 32] {
-    Sha256::digest(key.as_bytes()).into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::{file::parse, *};
-    use crate::{access::Rate, rejected_files};
+    use crate::{
+        access::{GeneratedKey, Rate, generate_key},
+        rejected_files,
+    };
 
     #[test]
     fn keys_are_found_by_their_hash() {

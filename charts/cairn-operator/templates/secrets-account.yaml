@@ -1,0 +1,85 @@
+{{- /* The account of the Job that makes a ledger's Secrets. It can write Secrets, but not read them. The operator may
+       bind this role without having it. RBAC cannot limit `create` to names, so policies do that. */}}
+{{- $role := include "cairn-operator.secretsRole" . }}
+{{- if .Values.rbac.create }}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $role }}
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create, update]
+{{- end }}
+{{- if .Values.admissionPolicies.enabled }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $role }}
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    {{- with .Values.watchNamespaces }}
+    namespaceSelector:
+      matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}]
+    {{- end }}
+    resourceRules:
+      - {apiGroups: [""], apiVersions: ["*"], operations: [CREATE, UPDATE], resources: [secrets]}
+  matchConditions:
+    - name: written-by-the-job-of-a-ledger
+      expression: request.userInfo.username.matches('^system:serviceaccount:.*-cairn-secrets-account$')
+  variables:
+    - name: ledger
+      expression: object.metadata.?labels[?'cairndb.io/secret-of'].orValue('')
+    - name: suffixes
+      expression: >-
+        request.operation == 'UPDATE' ? 'tikv-server|tikv-client' :
+        '[-a-z0-9]+-member-key|gateway-secret|gateway-keys|tikv-ca|tikv-server|tikv-client'
+  validations:
+    - expression: >-
+        request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':' + variables.ledger + '-cairn-secrets-account' &&
+        object.metadata.name.matches('^' + variables.ledger + '-(' + variables.suffixes + ')$') &&
+        object.?type.orValue('Opaque') in ['Opaque', 'kubernetes.io/tls']
+      message: "this account may only create the Secrets of its ledger, and renew its certificates"
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $role }}-bindings
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [rbac.authorization.k8s.io], apiVersions: ["*"], operations: [CREATE, UPDATE, DELETE], resources: [rolebindings]}
+  matchConditions:
+    - name: written-by-the-operator
+      expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "cairn-operator.serviceAccount" . }}'
+    # The operator sets a finalizer on a binding of its own.
+    - name: more-than-metadata-changes
+      expression: request.operation != 'UPDATE' || object.?subjects.orValue([]) != oldObject.?subjects.orValue([])
+  validations:
+    - expression: >-
+        [object, oldObject].all(b, b == null || (b.?subjects.orValue([]).size() == 1 && b.subjects.all(s,
+        s.kind == 'ServiceAccount' && s.?namespace.orValue('') == request.namespace && s.name.endsWith('-cairn-secrets-account')))) &&
+        (object == null || (object.roleRef.kind == 'ClusterRole' && object.roleRef.name == '{{ $role }}'))
+      message: "the operator may only bind {{ $role }}, and only to the account of a ledger's Job"
+{{- range list $role (print $role "-bindings") }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ . }}
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" $ | nindent 4 }}
+spec:
+  policyName: {{ . }}
+  validationActions: [Deny]
+{{- end }}
+{{- end }}

@@ -1,0 +1,90 @@
+//! `kubectl cairn members save-keys`: copies member keys from volumes into Secrets. The keys stay the same, so no
+//! election is needed, and earlier backups become restorable too. The spec stays the same, so no sync undoes it.
+
+use cairn_ledger::signature::SigningKey;
+use serde::Deserialize;
+
+use super::{key_secret, kubectl::Kubectl};
+use crate::{
+    crd::{BlockchainCluster, SecretKeyRef, ValidatorSpec},
+    names::{ANNOTATION_KEY_SECRET, CONTAINER, LABEL_SECRET_OF},
+    objects::member_key_path,
+};
+
+/// The output of `cairn key show --private`.
+#[derive(Deserialize)]
+struct ShownKey {
+    private_key: String,
+}
+
+pub(super) fn run(kubectl: &Kubectl, ledger: &str) -> Result<(), String> {
+    let cluster = kubectl.ledger(ledger)?;
+    let mut failures = Vec::new();
+    for validator in &cluster.spec.validators {
+        let name = &validator.name;
+        if let Some(secret) = cluster.with_key_secret(validator).member_key_secret {
+            println!("{name} has its member key in the Secret {} already", secret.name);
+        } else if let Err(why) = save(kubectl, &cluster, validator) {
+            failures.push(format!("the member key of {name} is not saved: {why}"));
+        }
+    }
+    if !failures.is_empty() {
+        return Err(failures.join("\n"));
+    }
+    println!(
+        "Validators with a new Secret restart as in an update. Put `memberKeys: Secrets` into the manifest, and keep \
+         a copy outside the cluster:\n\n  kubectl get secrets --selector {LABEL_SECRET_OF}={} --output yaml",
+        cluster.cluster_name().name
+    );
+    Ok(())
+}
+
+/// The claim is annotated last, because the operator then takes the Secret for the same key.
+fn save(
+    kubectl: &Kubectl,
+    cluster: &BlockchainCluster,
+    validator: &ValidatorSpec,
+) -> Result<(), String> {
+    let ledger = cluster.cluster_name();
+    let key = read_from_volume(kubectl, &ledger.pod(&validator.name), validator)?;
+    let member = cluster.recorded_members().iter().find(|member| member.name == validator.name);
+    if member.and_then(|member| member.member_key.clone()) != Some(key.public().to_string()) {
+        return Err(
+            "the status does not show the key of its volume: try again when it is ready".into()
+        );
+    }
+    let place = key_secret::place(&ledger.name, &validator.name);
+    let SecretKeyRef { name: secret, .. } = &place;
+    match key_secret::read(kubectl, &place)? {
+        Some(stored) if stored.public() == key.public() => {}
+        Some(_) => {
+            return Err(format!(
+                "the Secret {secret} has another key, which older backups may need: keep a copy of it, and delete it"
+            ));
+        }
+        None => {
+            let manifest = key_secret::manifest(&ledger.name, &place, &key).to_string();
+            kubectl.filter(&["create", "--filename=-"], manifest.as_bytes())?;
+        }
+    }
+    let claim = ledger.claim(&validator.name);
+    let annotation = format!("{ANNOTATION_KEY_SECRET}={secret}");
+    kubectl.output(&["annotate", "persistentvolumeclaim", &claim, &annotation, "--overwrite"])?;
+    println!("the member key of {} is in the Secret {secret} now", validator.name);
+    Ok(())
+}
+
+fn read_from_volume(
+    kubectl: &Kubectl,
+    pod: &str,
+    validator: &ValidatorSpec,
+) -> Result<SigningKey, String> {
+    let path = member_key_path(validator);
+    let show = ["cairn", "key", "show", &path, "--private", "--output", "json"];
+    let output =
+        kubectl.output(&[&["exec", pod, "--container", CONTAINER, "--"], &show[..]].concat())?;
+    // The error of the parser could quote the key.
+    let shown: ShownKey =
+        serde_json::from_slice(&output).map_err(|_| format!("{pod} has printed no key"))?;
+    cairn_keys::parse(&shown.private_key).map_err(|why| why.to_string())
+}
