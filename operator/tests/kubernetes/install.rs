@@ -33,7 +33,7 @@ const TRANSCRIPTS: &[(&str, &[&str])] = &[
         "kubectl wait bcc/demo --for=condition=Ready --timeout=5m",
         "kubectl get bcc",
         "kubectl get bcc demo -o wide",
-        "kubectl get pods",
+        "kubectl get pods --selector cairndb.io/cluster=demo",
     ]),
     ("conditions", &["kubectl get bcc demo -o go-template='{{range .status.conditions}}{{printf \"%-24s %-6s %-18s %s\\n\" .type .status .reason .message}}{{end}}'"]),
     ("refused", &["kubectl apply -f examples/broken/several-mistakes.yaml"]),
