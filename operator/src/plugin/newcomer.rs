@@ -10,9 +10,9 @@ use super::{
     federation::file::{compare, elected, member},
     is_confirmed,
     kubectl::Kubectl,
-    validators::{announce_vote, others, position, readmit, refuse_shard},
+    validators::{announce_vote, others, position, readmit, refuse_shard, reported},
 };
-use crate::crd::{BlockchainCluster, MemberSpec};
+use crate::crd::{BlockchainCluster, MemberRole, MemberSpec};
 
 /// Takes only the named validator from the file, because the fingerprint covers no other.
 pub(super) fn approve(kubectl: &Kubectl, addition: &Addition, path: &Path) -> Result<(), String> {
@@ -68,6 +68,16 @@ fn list(
     if *asked != power.or(listed.map(|(_, it)| it.power)).unwrap_or(1) {
         return Err(format!("{name} asks for a power of {asked}: to agree, add --power {asked}"));
     }
+    if cluster.spec.member_list().is_none()
+        && let Some(other) = reported(cluster)
+            .iter()
+            .find(|member| member.role == MemberRole::External && member.name != *name)
+    {
+        return Err(format!(
+            "spec.federation.members is missing, and a list of {name} alone would vote to remove {}: put the list back first",
+            other.name
+        ));
+    }
     let Some((at, listed)) = listed else {
         return Ok(vec![match cluster.spec.federation {
             Some(_) if cluster.spec.member_list().is_none() => {
@@ -98,5 +108,22 @@ fn warn_of_differences(ours: &Entries, theirs: &Entries, member: &Member) {
             "Warning: the file of {validator} differs from this ledger in {}. {validator} should correct its list by the output of: kubectl cairn federation export {ledger}",
             names.join(", ")
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_list_is_begun_only_if_it_would_drop_nobody() {
+        let erin = MemberSpec { name: "erin".into(), power: 1, ..MemberSpec::default() };
+        let approve = |members: Value| {
+            let cluster = json!({ "metadata": {}, "spec": { "federation": {} }, "status": { "members": members } });
+            list(&serde_json::from_value(cluster).unwrap(), &erin, None)
+        };
+        assert_eq!(approve(json!([])).unwrap()[0]["value"], json!([erin]));
+        let refusal = approve(json!([{ "name": "bob", "role": "External" }])).unwrap_err();
+        assert!(refusal.contains("would vote to remove bob"), "{refusal}");
     }
 }

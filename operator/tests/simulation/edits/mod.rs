@@ -48,7 +48,7 @@ fn random_edit(world: &mut World, random: &mut Random) {
     let edit = random.pick(&[
         Add(source), Add(source), Add(source), Remove, Remove, Power(1), Power(2), Key(source), Key(source),
         Key(source), OverwriteSecret, LoseVolume, LoseVolume, DeletePod, Fence, RestartAll, Expel, Expel,
-        MistypeAddress,
+        MistypeAddress, DropFederation,
     ]);
     if edit != Add(source) {
         return world.edit(&name, edit);
