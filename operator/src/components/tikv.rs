@@ -120,7 +120,7 @@ pub fn plan(
         }
     };
     writes.extend(groups.iter().flat_map(|group| volumes::grow(observed, group)));
-    let manifests = objects::manifests(observed, &spec, &groups, cluster_id);
+    let manifests = objects::manifests(observed, &spec, &groups, cluster_id, view.ok());
     writes.extend(
         observed
             .converge(Component::Tikv, manifests)
@@ -131,9 +131,10 @@ pub fn plan(
     let servers: Vec<_> =
         groups.iter().flat_map(|group| Server::all_of(observed, group, view.ok())).collect();
     [status.pd, status.stores] = groups.each_ref().map(|group| health::count(&servers, group));
-    let obstacle = health::find_obstacle(&servers, view, recorded_id);
+    let obstacle = health::find_obstacle(&servers, view, recorded_id, observed.now);
     let outdated: Vec<_> = servers.iter().filter(|server| server.is_outdated).collect();
-    let restart = health::next_restart(&servers, obstacle.is_none(), observed.now);
+    let is_whole = obstacle.is_none() && view.is_ok_and(|view| view.lagging_regions == 0);
+    let restart = health::next_restart(&servers, is_whole, observed.now);
     if let Some(server) = restart.filter(|server| has_current_template(observed, server.group))
         && let Some(pod) = server.pod
     {
@@ -147,7 +148,10 @@ pub fn plan(
     } else if let Some(obstacle) = obstacle {
         ComponentState::not_ready(obstacle.reason, obstacle.message)
     } else if !outdated.is_empty() {
-        let message = format!("the servers restart one at a time; left: {}", outdated.len());
+        let message = format!(
+            "the servers restart one at a time, while no replica is behind; left: {}",
+            outdated.len()
+        );
         ComponentState::not_ready(Reason::Updating, message)
     } else if let Some(growing) =
         groups.iter().find_map(|group| volumes::find_growing(observed, group))

@@ -5,11 +5,30 @@ use crate::{
     components::has_components,
     condition::{
         ConditionStatus::{False, True},
-        ConditionType, Finding, Reason,
+        ConditionType, Explanation, Finding, Reason,
     },
 };
 
 const TYPE: ConditionType = ConditionType::ComponentsReady;
+
+/// The reasons of a component that is on its way, or waits on purpose.
+const HARMLESS: &[Reason] = &[
+    Reason::GatewayOfChart,
+    Reason::GatewayStarting,
+    Reason::Pending,
+    Reason::Starting,
+    Reason::Suspended,
+    Reason::TikvInUse,
+    Reason::Updating,
+];
+
+/// The first problem of a component that needs a person.
+pub(super) fn find_fault(input: &ReportInput<'_>) -> Option<Explanation> {
+    let mut states = input.cluster.status.as_ref()?.component_states();
+    let (field, state) = states
+        .find(|(_, state)| !state.ready && !HARMLESS.contains(&Reason::parse(&state.reason)))?;
+    Some(Explanation::new(Reason::parse(&state.reason), format!("{field}: {}", state.message)))
+}
 
 /// Returns `None` for a ledger without components.
 pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {

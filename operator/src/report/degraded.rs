@@ -30,7 +30,10 @@ pub(super) fn finding(input: &ReportInput<'_>, available: &Finding) -> Finding {
     if finding.status != True && has_no_quorum && should_have_quorum(input) {
         return available.copy_as(TYPE, True);
     }
-    finding
+    match super::components::find_fault(input) {
+        Some(fault) if finding.status != True => degraded(fault),
+        _ => finding,
+    }
 }
 
 /// A quorum is missing on purpose while the ledger is suspended or restored, or restarts a validator that it cannot

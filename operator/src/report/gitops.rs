@@ -22,6 +22,7 @@ const NEEDS_A_PERSON: &[Reason] = &[
     Reason::NameConflict,
     Reason::SafetyViolated,
     Reason::SinkStopped,
+    Reason::SpecInvalid,
     Reason::StoreCorrupt,
     Reason::UpdateHalted,
     Reason::VolumeForeignChain,

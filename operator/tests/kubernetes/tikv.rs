@@ -16,6 +16,7 @@ use cairn_operator::{
 use k8s_openapi::api::{
     apps::v1::StatefulSet,
     core::v1::{ConfigMap, PersistentVolumeClaim, Pod},
+    policy::v1::PodDisruptionBudget,
 };
 use kube::{
     ResourceExt,
@@ -58,7 +59,7 @@ impl Tikv {
             cluster_id: "77".into(),
             members: (0..3).map(member).collect(),
             stores: (0..3).map(store).collect(),
-            region_faults: 0,
+            ..PdView::default()
         };
         let view = Arc::new(Mutex::new(view));
         let served = view.clone();
@@ -158,22 +159,34 @@ async fn servers_restart_one_at_a_time_and_only_on_the_word_of_pd() {
     );
     let before = tikv.uids().await;
 
-    tikv.view.lock().unwrap().region_faults = 1;
+    tikv.view.lock().unwrap().incomplete_regions = 1;
     tikv.environment.apply("demo", spec(json!({ "restartedAt": "now" }))).await;
-    tikv.wait_for("TikvNotWhole", "restores replicas").await;
+    tikv.wait_for("Updating", "restores missing replicas").await;
+    let budget =
+        tikv.environment.api::<PodDisruptionBudget>().get("demo-tikv-store").await.unwrap();
+    assert_eq!(json!(budget)["spec"]["maxUnavailable"], 0);
     // Each further state takes a pass, in which the operator could have restarted a server.
-    tikv.view.lock().unwrap().stores[2].state = StoreState::Silent;
-    tikv.view.lock().unwrap().members[1].is_healthy = false;
-    tikv.view.lock().unwrap().region_faults = 0;
-    let status = tikv.wait_for("TikvNotWhole", "not up: demo-tikv-pd-1, demo-tikv-store-2").await;
+    tikv.view.lock().unwrap().lagging_regions = 1;
+    tikv.view.lock().unwrap().incomplete_regions = 0;
+    tikv.wait_for("Updating", "left: 6").await;
+    {
+        let mut view = tikv.view.lock().unwrap();
+        view.stores[2].state = StoreState::Silent;
+        view.members[1].is_healthy = false;
+        view.lagging_regions = 0;
+    }
+    let status = tikv.wait_for("Updating", "not up: demo-tikv-pd-1, demo-tikv-store-2").await;
     assert_eq!((&*status.pd, &*status.stores), ("2/3", "2/3"));
     assert_eq!(tikv.uids().await, before);
 
-    tikv.view.lock().unwrap().members[1].is_healthy = true;
-    tikv.view.lock().unwrap().stores[2].state = StoreState::Up;
+    {
+        let mut view = tikv.view.lock().unwrap();
+        view.members[1].is_healthy = true;
+        view.stores[2].state = StoreState::Up;
+    }
     let mut order = Vec::new();
     for _ in 0..6 {
-        tikv.wait_for("TikvNotWhole", "not up").await;
+        tikv.wait_for("Updating", "not up").await;
         let started = until("a pod is new", async || {
             Some(tikv.start_pods().await).filter(|pods| !pods.is_empty()).ok_or_else(String::new)
         })
@@ -212,7 +225,7 @@ async fn volumes_grow_and_stores_are_added_but_never_removed() {
     );
 
     tikv.environment.apply("demo", stores(4, "2Gi")).await;
-    tikv.wait_for("TikvNotWhole", "not up: demo-tikv-store-3").await;
+    tikv.wait_for("Updating", "not up: demo-tikv-store-3").await;
     tikv.view.lock().unwrap().stores.push(store(3));
     assert_eq!(tikv.settle().await, ["demo-tikv-store-3"]);
     let added = tikv.claim("store-3").await;
@@ -254,6 +267,11 @@ async fn the_data_outlives_a_refused_spec_and_a_spec_without_tikv() {
     tikv.view.lock().unwrap().cluster_id = "78".into();
     let status = tikv.wait_for("TikvNotWhole", "the volumes are of another").await;
     assert_eq!(status.cluster_id.as_deref(), Some("77"));
+    tikv.environment
+        .wait_for("demo", "the ledger is degraded", |status| {
+            status.is("Degraded", "True") && status.because("Degraded", "TikvNotWhole")
+        })
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

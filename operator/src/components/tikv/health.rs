@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
-    PdView, StoreState,
+    PdView, Store, StoreState,
     objects::{Group, Role},
 };
 use crate::{
@@ -20,6 +20,9 @@ use crate::{
 /// How long every pod has been ready before a server restarts. PD calls a store up for 20 s after its last
 /// heartbeat, and hears every 10 s whether a region's replicas are behind.
 const SETTLE: SignedDuration = SignedDuration::from_secs(30);
+
+/// How long a new pod may take until its server works.
+const START: SignedDuration = SignedDuration::from_mins(5);
 
 /// A PD or a store that should run.
 pub(super) struct Server<'a> {
@@ -75,6 +78,15 @@ impl<'a> Server<'a> {
         self.is_up && self.pod.and_then(ready_since).is_some() && !self.loses_volume
     }
 
+    /// Whether its pod is being replaced, or has only just been created.
+    fn is_new(&self, now: Timestamp) -> bool {
+        let Some(metadata) = self.pod.map(|pod| &pod["metadata"]) else { return true };
+        let time = metadata["deletionTimestamp"]
+            .as_str()
+            .or_else(|| metadata["creationTimestamp"].as_str());
+        time.and_then(|time| time.parse().ok()).is_some_and(|time| now.duration_since(time) < START)
+    }
+
     /// Whether the server's process runs, whatever PD knows of it.
     fn runs(&self) -> bool {
         let containers = self.pod.and_then(|pod| pod["status"]["containerStatuses"].as_array());
@@ -83,6 +95,17 @@ impl<'a> Server<'a> {
             container["name"] == self.group.role.label()
                 && container["state"]["running"].is_object()
         })
+    }
+
+    /// Its name, and where to look if it has no pod: a quota or a policy may refuse one.
+    fn describe(&self) -> String {
+        match self.pod {
+            Some(_) => self.name.clone(),
+            None => format!(
+                "{} (no pod: see kubectl describe statefulset {})",
+                self.name, self.group.name
+            ),
+        }
     }
 
     fn fault(&self) -> Option<Explanation> {
@@ -119,38 +142,54 @@ pub(super) fn find_obstacle(
     servers: &[Server<'_>],
     view: Result<&PdView, &str>,
     recorded_id: Option<&str>,
+    now: Timestamp,
 ) -> Option<Explanation> {
     let broken: Vec<_> = servers.iter().filter(|server| !server.works()).collect();
     if let Some(fault) = broken.iter().find_map(|server| server.fault()) {
         return Some(fault);
     }
-    let reason = if recorded_id.is_some() { Reason::TikvNotWhole } else { Reason::Starting };
-    let message = match view {
-        Err(why) => format!("no PD answers: {why}"),
-        Ok(view) if recorded_id.is_some_and(|id| id != view.cluster_id) => format!(
-            "the PDs have the cluster id {}, and the volumes are of another: restore a backup into a new ledger",
-            view.cluster_id
-        ),
-        Ok(_) if !broken.is_empty() => {
-            let names: Vec<_> = broken.iter().map(|server| server.name.as_str()).collect();
-            format!("not up: {}", names.join(", "))
+    let reason = match (broken.iter().all(|server| server.is_new(now)), recorded_id) {
+        (false, _) => Reason::TikvNotWhole,
+        (true, None) => Reason::Starting,
+        (true, Some(_)) => Reason::Updating,
+    };
+    let view = match view {
+        Ok(view) => view,
+        Err(why) => {
+            let without_pod = servers.iter().find(|server| server.pod.is_none());
+            let why = without_pod.map_or_else(|| why.to_owned(), Server::describe);
+            return Some(Explanation::new(reason, format!("no PD answers: {why}")));
         }
-        Ok(view) if view.members.len() != PD_REPLICAS as usize => {
-            format!("PD has {} members instead of {PD_REPLICAS}", view.members.len())
-        }
-        Ok(view)
-            if view.region_faults > 0
-                || view.stores.iter().any(|store| store.state != StoreState::Up) =>
-        {
-            "PD restores replicas that are missing or behind".into()
-        }
-        Ok(_) => return None,
+    };
+    let is_silent = |store: &&Store| store.state == StoreState::Silent;
+    let (reason, message) = if recorded_id.is_some_and(|id| id != view.cluster_id) {
+        let id = &view.cluster_id;
+        (
+            Reason::TikvNotWhole,
+            format!(
+                "the PDs have the cluster id {id}, and the volumes are of another: restore a backup into a new ledger"
+            ),
+        )
+    } else if !broken.is_empty() {
+        let names: Vec<_> = broken.iter().map(|server| server.describe()).collect();
+        (reason, format!("not up: {}", names.join(", ")))
+    } else if view.members.len() != PD_REPLICAS as usize {
+        (
+            Reason::TikvNotWhole,
+            format!("PD has {} members instead of {PD_REPLICAS}", view.members.len()),
+        )
+    } else if let Some(store) = view.stores.iter().find(is_silent) {
+        (Reason::TikvNotWhole, format!("PD misses the store {} of {}", store.id, store.name))
+    } else if view.restores_replicas() {
+        (Reason::Updating, "PD restores missing replicas".into())
+    } else {
+        return None;
     };
     Some(Explanation::new(reason, message))
 }
 
 /// The outdated server that can restart without harm: PDs before stores, as an upgrade of TiKV requires, and PD's
-/// leader after its followers. `is_whole` is PD's word that every server is up and every region has its replicas.
+/// leader after its followers. `is_whole` is PD's word that every server is up and no replica is missing or behind.
 pub(super) fn next_restart<'a>(
     servers: &'a [Server<'a>],
     is_whole: bool,

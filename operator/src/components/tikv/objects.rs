@@ -122,6 +122,7 @@ pub(super) fn manifests(
     spec: &ManagedTikvSpec,
     groups: &[Group; 2],
     cluster_id: Option<&str>,
+    view: Option<&PdView>,
 ) -> Vec<Value> {
     let manifest =
         |kind, name: &str, body: Value| observed.manifest(Component::Tikv, kind, name, body);
@@ -139,7 +140,11 @@ pub(super) fn manifests(
                 to_json(spec).to_string().into();
         }
         manifests.push(manifest(kinds::SERVICE, &group.name, to_json(service(group))));
-        manifests.push(manifest(kinds::DISRUPTION_BUDGET, &group.name, to_json(budget(group))));
+        manifests.push(manifest(
+            kinds::DISRUPTION_BUDGET,
+            &group.name,
+            to_json(budget(group, view)),
+        ));
         manifests.push(manifest(kinds::STATEFUL_SET, &group.name, stateful_set));
     }
     if ledger.monitoring.pod_monitor && observed.has_pod_monitors {
@@ -188,10 +193,11 @@ fn service(group: &Group) -> Service {
     Service { spec: Some(spec), ..default() }
 }
 
-/// A pod is ready only when PD says so, so a drain waits for PD's word too.
-fn budget(group: &Group) -> PodDisruptionBudget {
+/// A pod is ready only when PD says so, so a drain waits for PD's word too. A new store is ready before it has its data.
+fn budget(group: &Group, view: Option<&PdView>) -> PodDisruptionBudget {
+    let is_closed = group.role == Role::Store && view.is_some_and(PdView::restores_replicas);
     let spec = PodDisruptionBudgetSpec {
-        max_unavailable: Some(IntOrString::Int(1)),
+        max_unavailable: Some(IntOrString::Int((!is_closed).into())),
         selector: Some(selector(group.selector.clone())),
         ..default()
     };

@@ -12,8 +12,18 @@ pub struct PdView {
     pub members: Vec<PdMember>,
     /// The stores, without those that have been removed for good.
     pub stores: Vec<Store>,
-    /// The replicas that are missing, down or behind, counted once for each region and fault.
-    pub region_faults: u64,
+    /// The regions that lack a replica, plus those with a replica that is down.
+    pub incomplete_regions: u64,
+    /// The regions with a replica that is behind, which is common under load.
+    pub lagging_regions: u64,
+}
+
+impl PdView {
+    /// Whether some data has fewer replicas than it should, although every store may be up.
+    pub(super) fn restores_replicas(&self) -> bool {
+        self.incomplete_regions > 0
+            || self.stores.iter().any(|store| store.state == StoreState::Leaving)
+    }
 }
 
 /// A PD.

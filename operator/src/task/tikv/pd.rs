@@ -140,13 +140,21 @@ impl Pd {
         };
         let members = self.get::<Vec<Member>>("health")?.into_iter().map(member).collect();
         let stores = self.stores()?;
-        let mut region_faults = 0;
-        if !stores.is_empty() {
-            for fault in ["miss-peer", "down-peer", "pending-peer"] {
-                region_faults += self.get::<Regions>(&format!("regions/check/{fault}"))?.count;
+        let count = |fault: &str| {
+            let path = format!("regions/check/{fault}");
+            if stores.is_empty() {
+                Ok(0)
+            } else {
+                self.get::<Regions>(&path).map(|regions| regions.count)
             }
-        }
-        Ok(PdView { cluster_id: header.cluster_id.to_string(), members, stores, region_faults })
+        };
+        Ok(PdView {
+            cluster_id: header.cluster_id.to_string(),
+            incomplete_regions: count("miss-peer")? + count("down-peer")?,
+            lagging_regions: count("pending-peer")?,
+            members,
+            stores,
+        })
     }
 
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, PdError> {
