@@ -27,6 +27,9 @@ use crate::{
     observe::PodDefaults,
 };
 
+/// The operator's image, unless its installation names another.
+pub const OWN_IMAGE: &str = concat!("cairn-operator:", env!("CARGO_PKG_VERSION"));
+
 /// The kinds of the components' objects.
 pub mod kinds {
     #![expect(missing_docs, reason = "each constant has the name of its kind")]

@@ -9,12 +9,14 @@ use std::{
 };
 
 use cairn_ledger::genesis::Genesis;
+use jiff::Timestamp;
 use kube::Resource;
 use serde_json::Value;
 
 use crate::{
     check::Checked,
-    crd::BlockchainCluster,
+    components::{OWN_IMAGE, ObservedComponents, Write, gateway, secrets, tikv},
+    crd::{BlockchainCluster, BlockchainClusterStatus, SecretsStatus},
     manifest::Manifest,
     objects::{
         MissingVotes, claim, config, genesis, managed_validators, stateful_set, supporting_objects,
@@ -114,18 +116,50 @@ pub fn render(
     let has_default_requests = genesis.is_none();
     let checked = Checked { has_default_requests, ..Checked::assumed(cluster, genesis, image) };
     let mut text = String::new();
-    for mut manifest in manifests(&checked) {
+    let of_nodes = manifests(&checked).into_iter().map(|manifest| manifest.value);
+    for mut object in of_nodes.chain(component_objects(cluster, &checked)) {
         // Garbage collection would delete an object whose owner does not exist.
         if checked.uid.is_empty()
-            && let Some(metadata) = manifest.value["metadata"].as_object_mut()
+            && let Some(metadata) = object["metadata"].as_object_mut()
         {
             metadata.remove("ownerReferences");
         }
-        let document = document(&manifest.value);
+        let document = document(&object);
         text.push_str("---\n");
-        text.push_str(&document.map_err(|error| format!("{}: {error}", manifest.name))?);
+        text.push_str(
+            &document.map_err(|error| format!("{}: {error}", object["metadata"]["name"]))?,
+        );
     }
     Ok(text)
+}
+
+/// The objects of a new ledger's components. Only the Job knows the fingerprint of a gateway's secret that it makes.
+fn component_objects(cluster: &BlockchainCluster, checked: &Checked) -> Vec<Value> {
+    let mut cluster = cluster.clone();
+    cluster.metadata.namespace = Some(checked.name.namespace.clone());
+    cluster.metadata.uid = Some(checked.uid.clone());
+    let made =
+        SecretsStatus { gateway_fingerprint: Some("0".repeat(16)), ..SecretsStatus::default() };
+    let mut with_secrets = cluster.clone();
+    with_secrets.status =
+        Some(BlockchainClusterStatus { secrets: Some(made), ..Default::default() });
+    let observed = ObservedComponents {
+        now: Timestamp::UNIX_EPOCH,
+        cluster: &cluster,
+        objects: vec![],
+        node_objects: vec![],
+        has_pod_monitors: true,
+        own_image: OWN_IMAGE,
+        default_image: &checked.default_image,
+        pod_defaults: &checked.pod_defaults,
+    };
+    let writes = [
+        secrets::plan(&observed).writes,
+        tikv::plan(&observed, Err("nothing runs")).writes,
+        gateway::plan(&ObservedComponents { cluster: &with_secrets, ..observed }).writes,
+    ];
+    let applied = |write| if let Write::Apply(object) = write { Some(object) } else { None };
+    writes.into_iter().flatten().filter_map(applied).collect()
 }
 
 /// Writes an object as YAML, with apiVersion, kind and metadata first.

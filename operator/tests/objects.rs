@@ -536,3 +536,15 @@ fn only_nodes_that_read_the_history_get_its_credentials_and_ports() {
         assert!(egress.contains(r#""port":443"#) && egress.contains(r#""port":9000"#), "{egress}");
     }
 }
+
+#[test]
+fn the_components_are_rendered_too() {
+    let system = "{apiVersion: cairndb.io/v1alpha1, kind: BlockchainCluster, metadata: {name: demo}, \
+        spec: {validators: [{name: alice}], store: {type: TiKV}, tikv: {managed: {}}, gateway: {}}}";
+    let text = render(&parse(system).unwrap(), None, IMAGE).unwrap();
+    for expected in
+        ["name: demo-tikv-store", "name: demo-gateway-server", "secretName: demo-tikv-client"]
+    {
+        assert!(text.contains(expected), "{expected}");
+    }
+}

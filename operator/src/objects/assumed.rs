@@ -21,15 +21,18 @@ impl Checked {
     /// for applying.
     #[must_use]
     pub fn assumed(cluster: &BlockchainCluster, genesis: Option<Genesis>, image: &str) -> Self {
+        let name = ClusterName {
+            namespace: cluster.namespace().unwrap_or_else(|| "default".into()),
+            name: cluster.name_any(),
+        };
+        let mut spec = KeySecrets::assume(cluster).spec;
+        spec.tikv = cluster.spec.tikv.as_ref().map(|tikv| tikv.connection(&name));
         Self {
-            name: ClusterName {
-                namespace: cluster.namespace().unwrap_or_else(|| "default".into()),
-                name: cluster.name_any(),
-            },
+            name,
             owner: cluster.controller_owner_ref(&()).unwrap_or_default(),
             uid: cluster.uid().unwrap_or_default(),
             generation: cluster.metadata.generation.unwrap_or_default(),
-            spec: KeySecrets::assume(cluster).spec,
+            spec,
             has_default_requests: false,
             founded: genesis.is_some(),
             protocol: genesis.as_ref().map(Genesis::protocol),

@@ -35,7 +35,7 @@ pub struct Arguments {
     default_image: String,
 
     /// Image of this program. The Job that makes a ledger's Secrets and the sidecars of its TiKV run it
-    #[arg(long, env = "CAIRN_OWN_IMAGE", default_value = concat!("cairn-operator:", env!("CARGO_PKG_VERSION")))]
+    #[arg(long, env = "CAIRN_OWN_IMAGE", default_value = crate::components::OWN_IMAGE)]
     own_image: String,
 
     /// ClusterRole with which the Job of a ledger may create and update Secrets

@@ -160,3 +160,15 @@ fn validators_keep_their_keyspace_while_it_has_their_blocks() {
     let said = ready(&simulation);
     assert!(said.contains("still under the prefix a of the keyspace team"), "{said}");
 }
+
+#[test]
+fn a_managed_tikv_is_another_one_even_with_the_same_prefix() {
+    let mut simulation = running(&FOUR, 3, "Raft");
+    report(&mut simulation, &FOUR, "embedded");
+    set_store(&mut simulation, Some("demo"));
+    report(&mut simulation, &FOUR, "tikv");
+    edit(&mut simulation, "/tikv", r#"{"managed": {}}"#);
+    assert_eq!(restarts(&mut simulation), "");
+    assert_eq!(state(&simulation), json!(["tikv", "demo", "TiKV", "StoreChangeHeld"]));
+    assert!(config_of(&simulation, "alice")["tikv"]["tls"].is_null());
+}
