@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cairn-cluster
-description: One BlockchainCluster, from a preset and your values, and optionally a gateway, a small TiKV and a Prometheus for it
+description: One BlockchainCluster, from a preset and your values, and optionally a small Prometheus for it
 type: application
 version: 0.3.0
 appVersion: 0.3.0

@@ -1,9 +1,8 @@
 # Values of cairn-cluster. The chart renders one BlockchainCluster from the preset and `spec`.
 
 # dev: four small validators for evaluation. production: resource requests, anti-affinity, monitoring,
-# supervised updates. tikv: like production, with log and state in an existing TiKV cluster.
-# tikv-small: four small validators with log and state in TiKV. none: only `spec`.
-# With production, tikv, tikv-small or tikv.enabled, each new validator gets its member key in a Secret, for restores.
+# supervised updates. tikv: like production, with log and state in TiKV. tikv-small: a small ledger with a
+# small TiKV. The operator runs that TiKV, unless spec.tikv.pdEndpoints names another. none: only `spec`.
 preset: dev
 
 # Lets the platform choose the user and groups of all pods, as OpenShift requires. Set it in each of Cairn's charts.
@@ -22,8 +21,7 @@ spec: {}
 # `kubectl explain shardedledger.spec` lists the other fields.
 sharding: {}
 
-# `enabled: true` installs PD and TiKV too, and keeps log and state there; beside other organisations, only the state.
-# The other values are those of cairn-tikv.
+# Only for ledgers that have it; new ones use spec.tikv.managed. `enabled: true` installs cairn-tikv with these values.
 tikv:
   enabled: false
   pd:
@@ -45,7 +43,7 @@ monitoring:
   # By default, kube-prometheus-stack selects only objects with the label `release: ITS-RELEASE`.
   labels: {}
 
-# A small Prometheus, for a cluster that has none. It scrapes the validators, the gateway and the operator, and
+# A small Prometheus, for a cluster that has none. It scrapes validators, gateway, TiKV and operator, and
 # evaluates their alerts. It keeps two days, and loses them with its pod.
 prometheus:
   enabled: false
@@ -59,7 +57,7 @@ prometheus:
     runAsUser: 65534
     seccompProfile: {type: RuntimeDefault}
 
-# `cairn gateway`, which signs plain JSON for your applications. docs/tutorials/kubernetes.md has the steps.
+# Only for ledgers that have it; new ones use spec.gateway. docs/guides/kubernetes.md says how to move.
 gateway:
   enabled: false
   replicas: 2

@@ -1,5 +1,5 @@
-# Values of cairn-tikv: PD and three TiKV servers for development and tests, without TLS. For important data, run
-# TiKV with the TiDB operator.
+# Values of cairn-tikv: PD and three TiKV servers for development and tests, without TLS. For important data, use
+# spec.tikv.managed of the ledger.
 
 # Only a parent chart reads this. It is here for upgrades with --reuse-values, which lack the parent's default.
 enabled: false

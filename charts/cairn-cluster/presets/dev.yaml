@@ -4,6 +4,7 @@ validators:
   - name: bob
   - name: carol
   - name: dave
+memberKeys: Secrets
 storage:
   data:
     size: 2Gi

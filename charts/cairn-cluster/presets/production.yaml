@@ -4,6 +4,7 @@ validators:
   - name: bob
   - name: carol
   - name: dave
+memberKeys: Secrets
 resources:
   requests:
     cpu: "2"

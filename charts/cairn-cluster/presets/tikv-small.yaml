@@ -4,10 +4,13 @@ validators:
   - name: bob
   - name: carol
   - name: dave
+memberKeys: Secrets
 order:
   type: TiKV
 store:
   type: TiKV
+tikv:
+  managed: {}
 resources:
   requests:
     cpu: 100m

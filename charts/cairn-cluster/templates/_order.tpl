@@ -7,7 +7,7 @@ A ledger that exists keeps its order, because the members must agree on a change
 {{- define "cairn-cluster.chooseOrder" -}}
 {{- $hasOthers := or (include "cairn-cluster.hasOthers" .spec) (include "cairn-cluster.hasOthers" .presentSpec) }}
 {{- if and $hasOthers (eq (dig "order" "type" "" .spec) "TiKV") (not (.root.Values.spec.order).type) }}
-  {{- $isOwnTikv := not (empty .root.Subcharts.tikv) }}
+  {{- $isOwnTikv := or .root.Subcharts.tikv (include "cairn-cluster.hasManagedTikv" .spec) }}
   {{- $storesInTikv := eq (dig "store" "type" "" .spec) "TiKV" }}
   {{- $order := "TiKV" }}
   {{- if .presentSpec }}

@@ -20,7 +20,7 @@
 {{- fail "the TiKV of tikv.enabled has no keyspaces: remove spec.tikv.keyspace, or set storage.api-version = 2 and storage.enable-ttl = true in tikv.tikv.config. That value replaces files/tikv.toml of the chart cairn-tikv, so start from a copy of that file: without its settings a store takes no write on a volume of the default size" }}
 {{- end }}
 {{- $tikv := dict "pdEndpoints" (include "cairn-tikv.pdEndpoints" . | splitList ",") "keyPrefix" ($.Values.name | default $.Release.Name) "plaintext" true }}
-{{- $spec = mergeOverwrite $spec (dict "tikv" $tikv "order" (dict "type" "TiKV") "store" (dict "type" "TiKV")) }}
+{{- $spec = mergeOverwrite $spec (dict "memberKeys" "Secrets" "tikv" $tikv "order" (dict "type" "TiKV") "store" (dict "type" "TiKV")) }}
 {{- end }}
 {{- if (.Values.monitoring).enabled }}
 {{- $spec = mergeOverwrite $spec (dict "monitoring" (dict "podMonitor" true "rules" true)) }}
@@ -29,8 +29,8 @@
 {{- $spec = mergeOverwrite $spec (dict "monitoring" (dict "labels" (deepCopy .))) }}
 {{- end }}
 {{- $spec = mergeOverwrite $spec .Values.spec }}
-{{- $isChosen := or .Subcharts.tikv (not .Values.spec.tikv) (include "cairn-cluster.hasManagedTikv" $spec) }}
-{{- if and $isChosen (ne (dig "order" "type" "" $spec) "TiKV") (ne (dig "store" "type" "" $spec) "TiKV") }}
+{{- $mayGo := or .Subcharts.tikv (include "cairn-cluster.hasManagedTikv" $spec) }}
+{{- if and $mayGo (ne (dig "order" "type" "" $spec) "TiKV") (ne (dig "store" "type" "" $spec) "TiKV") }}
 {{- $spec = omit $spec "tikv" }}
 {{- end }}
 {{- toYaml $spec }}

@@ -4,7 +4,7 @@
 {{- fail "spec.validators is empty: name at least one, as `--set spec.validators[0].name=alice`, or take a preset" }}
 {{- end }}
 {{- if and (or (eq (dig "order" "type" "" $spec) "TiKV") (eq (dig "store" "type" "" $spec) "TiKV")) (not $spec.tikv) }}
-{{- fail "log or state is in TiKV, and spec.tikv does not say where: set spec.tikv.pdEndpoints, spec.tikv.keyPrefix, and spec.tikv.tls.secretName (or spec.tikv.plaintext=true); or install a small TiKV too, with --set preset=tikv-small,tikv.enabled=true" }}
+{{- fail "log or state is in TiKV, and spec.tikv does not say where: take the preset tikv or tikv-small; or set spec.tikv.pdEndpoints, spec.tikv.keyPrefix, and spec.tikv.tls.secretName (or spec.tikv.plaintext=true)" }}
 {{- end }}
 {{- $kind := "BlockchainCluster" }}
 {{- $other := "ShardedLedger" }}
@@ -28,7 +28,6 @@
 {{- if eq .metadata.name $name }}
 {{- $ledger = . }}
 {{- $present = .spec.template | default .spec }}
-{{- include "cairn-cluster.keepTikv" (dict "ledger" . "spec" $present "root" $) }}
 {{- end }}
 {{- end }}
 {{- $members := include "cairn-cluster.members" (dict "spec" $spec "ledger" $ledger) }}
@@ -37,7 +36,6 @@
 {{- with include "cairn-cluster.keepOrder" (dict "spec" $spec "presentSpec" $present "ledger" $ledger "root" .) }}
 {{- $_ := set $annotations "cairndb.io/chart-order" . }}
 {{- end }}
-{{- include "cairn-cluster.memberKeys" (dict "name" $name "kind" $kind "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
 {{- with .Values.sharding }}
 {{- $spec = set (deepCopy .) "template" $spec }}
 {{- end }}

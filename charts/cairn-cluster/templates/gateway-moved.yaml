@@ -6,7 +6,7 @@ address stays, and a rollback meets no Service of another owner, on which it wou
 {{- $gateway := .Values.spec.gateway }}
 {{- $known := include "cairn-cluster.servingFingerprint" . | default (.Values.gateway).fingerprint }}
 {{- if and $known (ne $known ($gateway.abandonFingerprint | default "")) (not (and $gateway.secretName (eq $known ($gateway.fingerprint | default "")))) }}
-{{- fail (printf "the gateway of gateway.enabled has the fingerprint %s, and with another secret every account has another key and no shares: repeat its secretName and fingerprint in spec.gateway" $known) }}
+{{- fail (printf "the gateway of gateway.enabled has the fingerprint %s, and with another secret every account has another key and no shares: repeat its secretName and fingerprint in spec.gateway. If you have abandoned them, empty gateway.fingerprint" $known) }}
 {{- end }}
 {{- $service := lookup "v1" "Service" .Release.Namespace (printf "%s-gateway" (.Values.name | default .Release.Name)) }}
 {{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $service) .Release.Name }}

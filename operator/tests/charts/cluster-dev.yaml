@@ -15,6 +15,7 @@ metadata:
       validators[carol].name="carol"
       validators[dave].name="dave"
 spec:
+  memberKeys: Secrets
   storage:
     data:
       size: 2Gi

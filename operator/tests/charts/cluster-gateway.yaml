@@ -214,6 +214,7 @@ spec:
     - registry
     repository: registry.example/cairn
     tag: "7"
+  memberKeys: Secrets
   monitoring:
     labels:
       release: prometheus

@@ -1,9 +1,5 @@
 ---
 # Source: cairn-cluster/templates/blockchaincluster.yaml
-# Helm cannot see the cluster, so it makes no key for alice. A restore needs spec.validators[].memberKeySecret.
-# Helm cannot see the cluster, so it makes no key for bob. A restore needs spec.validators[].memberKeySecret.
-# Helm cannot see the cluster, so it makes no key for carol. A restore needs spec.validators[].memberKeySecret.
-# Helm cannot see the cluster, so it makes no key for dave. A restore needs spec.validators[].memberKeySecret.
 apiVersion: cairndb.io/v1alpha1
 kind: BlockchainCluster
 metadata:
@@ -22,6 +18,7 @@ spec:
   availability:
     antiAffinity: Required
     podDisruptionBudget: Auto
+  memberKeys: Secrets
   monitoring:
     podMonitor: true
     rules: true

@@ -17,6 +17,7 @@ metadata:
 spec:
   shards: 2
   template:
+    memberKeys: Secrets
     storage:
       data:
         size: 2Gi

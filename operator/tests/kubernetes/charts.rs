@@ -48,6 +48,7 @@ const RENDERED: &[(&str, &str, &[&str])] = &[
         "--set", "preset=tikv", "--set", "spec.tikv.pdEndpoints={pd.tikv.svc:2379}",
         "--set", "spec.tikv.keyPrefix=demo", "--set", "spec.tikv.tls.secretName=tikv-client",
     ]),
+    ("cluster-system",     "cairn-cluster", &["--set", "preset=tikv", "--set-json=spec.gateway={}"]),
     ("cluster-own",        "cairn-cluster", &["--set", "preset=none", "--set", "spec.validators[0].name=alice", "--set", "name=mine"]),
     ("cluster-shards",     "cairn-cluster", &["--set", "sharding.shards=2"]),
     ("cluster-gateway",    "cairn-cluster", &[
@@ -144,7 +145,8 @@ fn invalid_values_are_rejected_with_a_valid_example() {
         ("cairn-operator", &["--set", "prometheusRule.label=x"], "label"),
         ("cairn-cluster",  &["--set", "preset=large"], "\"dev\", \"production\", \"tikv\", \"tikv-small\", \"none\" | 'dev', 'production', 'tikv', 'tikv-small', 'none'"),
         ("cairn-cluster",  &["--set", "preset=none"], "name at least one"),
-        ("cairn-cluster",  &["--set", "preset=tikv"], "set spec.tikv.pdEndpoints"),
+        ("cairn-cluster",  &["--set", "spec.store.type=TiKV"], "set spec.tikv.pdEndpoints"),
+        ("cairn-cluster",  &["--set", "tikv.enabled=true", "--set-json=spec.tikv.managed={}"], "are two TiKVs"),
         ("cairn-cluster",  &["--set", "name=Demo"], "name"),
         ("cairn-cluster",  &["--set", "spec.storage.data.sise=1Gi"], "sise is not allowed | 'sise' not allowed"),
         ("cairn-cluster",  &["--set", "spec.validators[0].name=a,spec.validators[0].weight=2"], "weight is not allowed | 'weight' not allowed"),
@@ -202,6 +204,11 @@ fn the_api_server_accepts_every_manifest_of_the_charts() {
         ("prometheus", "cairn-cluster", &["--set=prometheus.enabled=true,sharding.shards=2"]),
         ("gateway", "cairn-cluster", &["--values", gateway::EVERY_OPTION]),
         ("small gateway", "cairn-cluster", &[gateway::LEAST, "--set=prometheus.enabled=true"]),
+        (
+            "small system",
+            "cairn-cluster",
+            &[tikv::MANAGED, "--set=prometheus.enabled=true", "--set-json=spec.gateway={}"],
+        ),
         ("own TiKV", "cairn-cluster", &[tikv::WITH_TIKV, "--set=tikv.antiAffinity=Required"]),
     ];
     for (golden, chart, values) in RENDERED.iter().chain(others) {

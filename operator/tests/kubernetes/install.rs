@@ -37,7 +37,6 @@ const TRANSCRIPTS: &[(&str, &[&str])] = &[
     ]),
     ("conditions", &["kubectl get bcc demo -o go-template='{{range .status.conditions}}{{printf \"%-24s %-6s %-18s %s\\n\" .type .status .reason .message}}{{end}}'"]),
     ("refused", &["kubectl apply -f examples/broken/several-mistakes.yaml"]),
-    ("explain", &["kubectl explain bcc.spec.update", "kubectl explain bcc.spec.storage.data"]),
 ];
 
 /// Permissions that this test does not use, and the reason for each.

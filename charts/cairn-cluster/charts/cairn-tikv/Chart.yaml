@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cairn-tikv
-description: A small PD and TiKV for development. For important data, use the TiDB operator
+description: A small PD and TiKV for development. For important data, use a ledger's spec.tikv.managed
 type: application
 version: 0.3.0
 appVersion: v8.5.7

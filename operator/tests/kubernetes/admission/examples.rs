@@ -38,3 +38,13 @@ fn every_example_is_accepted_without_unknown_fields() {
     println!("taken: {taken:?}");
     assert!(taken.len() >= 10, "{taken:?}");
 }
+
+#[test]
+fn the_readme_shows_the_manifest_that_it_applies() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let read = |file: &str| fs::read_to_string(root.join(file)).unwrap();
+    let readme = read("README.md");
+    let shown = readme.split_once("```yaml\n").unwrap().1.split_once("```").unwrap().0;
+    assert_eq!(yaml(shown), yaml(&read("examples/system.yaml")));
+    assert!(readme.contains("kubectl apply -f examples/system.yaml"));
+}

@@ -25,6 +25,7 @@ fn values_with_which_a_gateway_cannot_pay_are_rejected_with_the_remedy() {
         ("gateway.grants=null",                   "gateway.grants is empty"),
         ("gateway.grants[0].action={read}",       "action is not allowed | 'action' not allowed"),
         ("gateway.ledger.caSecret.name=a",        "dependency on key | 'key' required"),
+        ("spec.gateway.replicas=1",               "are two gateways"),
         ("sharding.shards=2",                     "cannot be used with sharding"),
         ("spec.image.tag=0.2.0",                  "set gateway.image"),
         ("spec.validators[0].name=gateway",       "rename the validator"),

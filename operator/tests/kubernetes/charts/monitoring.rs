@@ -10,7 +10,7 @@ use super::{
     folder, gateway,
     releases::Release,
     root,
-    tikv::{find, objects},
+    tikv::{MANAGED, find, objects},
 };
 
 const SWITCH: &str = "--set=monitoring.enabled=true";
@@ -128,5 +128,24 @@ fn the_tutorial_for_kind_loads_the_images_and_switches_on_the_monitors_of_its_ch
     for image in images {
         assert!(page.contains(&format!("--tag {image} ")), "{image} is not built");
         assert!(operator.contains(&format!("{image}\"")), "the chart does not run {image}");
+    }
+}
+
+#[test]
+fn the_small_prometheus_scrapes_the_gateway_and_the_tikv_that_the_operator_runs() {
+    let values = [MANAGED, "--set=prometheus.enabled=true", "--set-json=spec.gateway={}"];
+    let objects = objects("cairn-cluster", &values);
+    let config = find(&objects, "ConfigMap", "demo-prometheus")["data"]["prometheus.yaml"].as_str();
+    let config: Value = serde_saphyr::from_str(config.unwrap()).unwrap();
+    let names = |job: &str| {
+        let mut jobs = config["scrape_configs"].as_array().unwrap().iter();
+        jobs.find(|scrape| scrape["job_name"] == job).expect(job)["dns_sd_configs"][0]["names"]
+            .clone()
+    };
+    assert_eq!(names("cairn-gateway"), json!(["_admin._tcp.demo-gateway-replicas.charts.svc"]));
+    assert_eq!(find(&objects, "Service", "demo-gateway-replicas")["spec"]["clusterIP"], "None");
+    let servers = ["pd", "store"].map(|set| format!("_admin._tcp.demo-tikv-{set}.charts.svc"));
+    for job in ["cairn-tikv", "cairn-tikv-server"] {
+        assert_eq!(names(job), json!(servers));
     }
 }

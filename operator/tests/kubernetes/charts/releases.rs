@@ -1,11 +1,13 @@
 //! Installations and upgrades on a real API server, where the charts see what exists.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
 
-use super::{folder, gateway, root, tikv::WITH_TIKV};
-use crate::admission::installed;
+use super::{folder, gateway, root};
+use crate::{
+    admission::installed,
+    environment::{Environment, Status},
+    kubelet::CLASS,
+};
 
 pub(super) const EXISTING_TIKV: &str = "--set=preset=tikv,spec.tikv.pdEndpoints={pd:2379},spec.tikv.keyPrefix=a,spec.tikv.plaintext=true";
 
@@ -24,17 +26,6 @@ impl Release {
     pub(super) fn get(&self, what: &str) -> Value {
         let text = installed().kubectl(&["-n", self.0, "get", what, "-o", "json"]).unwrap();
         serde_json::from_str(&text).unwrap()
-    }
-
-    /// The member keys of the validators that have theirs in a Secret.
-    fn keys(&self, ledger: &str) -> BTreeSet<String> {
-        let spec = self.get(ledger)["spec"].take();
-        let validators = spec.get("template").unwrap_or(&spec)["validators"].as_array().unwrap();
-        let key = |it: &Value| {
-            let secret = self.get(&format!("secret/{}", it["name"].as_str().unwrap()));
-            secret["data"][it["key"].as_str().unwrap()].as_str().unwrap().to_owned()
-        };
-        validators.iter().filter_map(|it| it.get("memberKeySecret")).map(key).collect()
     }
 
     /// Stands in for the kubelets. A patched status of the Deployment would not last, because its controller
@@ -65,51 +56,66 @@ fn released(chart: &str) -> String {
     root().join(format!("operator/tests/charts/released/{chart}-0.1.0.tgz")).display().to_string()
 }
 
-#[test]
-fn presets_make_member_keys_once_and_a_restore_finds_them() {
-    let chart = folder("cairn-cluster");
-    for (namespace, ledger, values) in [
-        ("keys-production", "bcc/demo", "--set=preset=production"),
-        ("keys-tikv", "bcc/demo", EXISTING_TIKV),
-        (
-            "keys-shards",
-            "shardedledger/demo",
-            "--set=preset=production,sharding.shards=2,sharding.keyedShards=2",
-        ),
-    ] {
-        let release = Release(namespace);
-        let restore = format!("{values},spec.bootstrap.restore.from.claimName=backups");
-        let refusal = release.apply(&chart, &restore).unwrap_err();
-        assert!(refusal.contains("create the Secret demo-alice-member-key"), "{refusal}");
-        release.apply(&chart, values).unwrap();
-        let keys = release.keys(ledger);
-        assert_eq!(keys.len(), 4);
-        release.apply(&chart, values).unwrap();
-        assert_eq!(release.keys(ledger), keys);
-        release.helm(&["rollback", "demo"]).unwrap();
-        release.helm(&["uninstall", "demo", "--wait"]).unwrap();
-        release.apply(&chart, &restore).unwrap();
-        assert_eq!(release.keys(ledger), keys);
+/// The second route is that of Argo CD, which drops the references to the Secrets that the earlier chart has made.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_upgrade_of_the_last_release_changes_no_validator() {
+    let earlier = root().join("operator/tests/charts/released/cairn-cluster-0.3.0.tgz");
+    let [earlier, chart] = [earlier.display().to_string(), folder("cairn-cluster")];
+    let class = format!("--set=spec.storage.data.storageClassName={CLASS}");
+    let rolling = "--set=preset=production,spec.update.strategy=RollingUpdate";
+    for values in ["--set=preset=dev", rolling] {
+        let environment = Environment::new("upgraded").await;
+        let Environment { servers, namespace, .. } = &environment;
+        let _operator = environment.operator();
+        let helm = |words: &[&str]| {
+            servers.helm(&[words, &[values, &class, "--namespace", namespace]].concat()).unwrap()
+        };
+        let templates = async || {
+            let is_settled = |status: &Status| status.because("Progressing", "Settled");
+            environment.wait_for("demo", "nothing is left to change", is_settled).await;
+            let sets = environment.objects("apps/v1", "StatefulSet").await;
+            Vec::from_iter(sets.into_iter().map(|mut set| set.data["spec"]["template"].take()))
+        };
+        helm(&["install", "demo", &earlier]);
+        let before = templates().await;
+        assert_eq!(before.len(), 4);
+        helm(&["upgrade", "demo", &chart]);
+        assert_eq!(templates().await, before, "{values}");
+
+        let rendered = helm(&["template", "demo", &chart, "--kube-version=1.35.0"]);
+        let rendered: Value = serde_saphyr::from_str(&rendered).unwrap();
+        let patch = format!("--patch={}", json!({ "spec": rendered["spec"] }));
+        servers.kubectl(&["-n", namespace, "patch", "bcc/demo", "--type=merge", &patch]).unwrap();
+        assert_eq!(templates().await, before, "{values}");
     }
 }
 
 #[test]
-fn a_released_ledger_keeps_its_spec_and_the_keys_on_its_volumes() {
+fn the_notes_keep_the_volumes_of_dev_without_changing_their_size() {
+    let release = Release("dev-notes");
+    let chart = folder("cairn-cluster");
+    let notes = release.apply(&chart, "--reset-values").unwrap();
+    let mut spec = release.get("bcc/demo")["spec"].take();
+    let advice = notes.lines().find_map(|line| line.split_once("upgrade with ")).expect(&notes).1;
+    release
+        .helm(&Vec::from_iter(["upgrade", "demo", &chart].into_iter().chain(advice.split(' '))))
+        .unwrap();
+    spec["storage"]["retention"]["whenDeleted"] = "Retain".into();
+    assert_eq!(release.get("bcc/demo")["spec"], spec);
+}
+
+#[test]
+fn a_released_ledger_keeps_its_spec_and_saves_the_keys_of_new_validators() {
     let release = Release("released-ledger");
     let chart = folder("cairn-cluster");
     release.apply(&released("cairn-cluster"), EXISTING_TIKV).unwrap();
-    let spec = release.get("bcc/demo")["spec"].take();
+    let mut spec = release.get("bcc/demo")["spec"].take();
+    spec["memberKeys"] = "Secrets".into();
     for values in ["--reuse-values", EXISTING_TIKV] {
         release.apply(&chart, values).unwrap();
         assert_eq!(release.get("bcc/demo")["spec"], spec);
         assert!(!release.helm(&["get", "manifest", "demo"]).unwrap().contains("StatefulSet"));
     }
-    release.helm(&["uninstall", "demo", "--wait"]).unwrap();
-    for validator in ["alice", "bob", "carol", "dave"] {
-        release.create_claim(&format!("data-demo-{validator}"));
-    }
-    release.apply(&chart, EXISTING_TIKV).unwrap();
-    assert_eq!(release.get("bcc/demo")["spec"], spec);
 }
 
 #[test]
@@ -125,30 +131,6 @@ fn a_released_tikv_is_upgraded_and_keeps_its_one_pd_and_its_clients() {
     }
     let refusal = release.apply(&chart, "--set=pd.replicas=3").unwrap_err();
     assert!(refusal.contains("set pd.replicas=1"), "{refusal}");
-}
-
-#[test]
-fn an_upgrade_does_not_remove_the_tikv_that_a_ledger_uses() {
-    let release = Release("own-tikv");
-    let chart = folder("cairn-cluster");
-    release.apply(&chart, "--set=tikv.enabled=true").unwrap();
-    assert_eq!(release.keys("bcc/demo").len(), 4);
-    let refusal = release.apply(&chart, "--set=spec.retention.age=30d").unwrap_err();
-    assert!(refusal.contains("keep tikv.enabled=true"), "{refusal}");
-
-    let leave = format!("{WITH_TIKV},spec.order.type=Raft,spec.store.type=Embedded");
-    release.apply(&chart, &leave).unwrap();
-    let generation = release.get("bcc/demo")["metadata"]["generation"].as_u64().unwrap();
-    for (observed, has_left) in [(generation - 1, false), (generation, true)] {
-        let status = json!({ "status": { "conditions": [{
-            "type": "Ready", "status": "True", "reason": "Ready", "message": "",
-            "observedGeneration": observed, "lastTransitionTime": "2026-01-01T00:00:00Z",
-        }]}});
-        let patch = ["patch", "bcc/demo", "--subresource=status", "--type=merge", "-n", release.0];
-        installed().kubectl(&[&patch[..], &["--patch", &status.to_string()]].concat()).unwrap();
-        let removed = release.apply(&chart, &format!("{leave},tikv.enabled=false"));
-        assert_eq!(removed.is_ok(), has_left, "{removed:?}");
-    }
 }
 
 #[test]

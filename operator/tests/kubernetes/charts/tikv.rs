@@ -10,6 +10,8 @@ use crate::servers::shared;
 
 pub(super) const WITH_TIKV: &str = "--set=preset=tikv-small,tikv.enabled=true";
 
+pub(super) const MANAGED: &str = "--set=preset=tikv-small";
+
 /// A founder that does not know the other members yet.
 pub(super) const FOUNDER: &str = "--set=spec.bootstrap.genesisRef.name=agreed";
 
@@ -106,8 +108,8 @@ fn a_keyspace_needs_a_configuration_with_api_version_2() {
 
 #[test]
 fn rendered_manifests_neither_guess_nor_change_the_order_of_a_federation() {
-    for others in [MEMBERS, FOUNDER] {
-        let refusal = render(shared(), "cairn-cluster", &[WITH_TIKV, others]).unwrap_err();
+    for values in [[WITH_TIKV, MEMBERS], [WITH_TIKV, FOUNDER], [MANAGED, FOUNDER]] {
+        let refusal = render(shared(), "cairn-cluster", &values).unwrap_err();
         assert!(refusal.contains("set spec.order.type=Raft for a new ledger"), "{refusal}");
     }
     #[rustfmt::skip]
@@ -150,5 +152,25 @@ fn pds_and_stores_are_placed_together_or_each_on_their_own_nodes() {
         let apart = &pod["affinity"]["podAntiAffinity"];
         let term = &apart["requiredDuringSchedulingIgnoredDuringExecution"][0];
         assert_eq!(term["topologyKey"], "topology.kubernetes.io/zone");
+    }
+}
+
+#[test]
+fn presets_save_member_keys_and_get_a_managed_tikv_unless_the_values_name_another() {
+    let unused = "--set=preset=tikv,spec.order.type=Raft,spec.store.type=Embedded";
+    for (values, fields) in [
+        ("--set=preset=dev", &[][..]),
+        ("--set=preset=production", &[]),
+        ("--set=preset=tikv", &["managed"]),
+        (MANAGED, &["managed"]),
+        (unused, &[]),
+        (WITH_TIKV, &["keyPrefix", "pdEndpoints", "plaintext"]),
+        (EXISTING_TIKV, &["keyPrefix", "pdEndpoints", "plaintext"]),
+    ] {
+        let objects = objects("cairn-cluster", &[values]);
+        let spec = &find(&objects, "BlockchainCluster", "demo")["spec"];
+        assert_eq!(spec["memberKeys"], "Secrets", "{values}");
+        let found = spec["tikv"].as_object().into_iter().flat_map(|tikv| tikv.keys());
+        assert_eq!(Vec::from_iter(found), fields, "{values}");
     }
 }

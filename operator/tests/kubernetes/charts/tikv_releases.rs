@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{
     folder,
     releases::{EXISTING_TIKV, Release},
-    tikv::{FOUNDER, WITH_TIKV},
+    tikv::{FOUNDER, MANAGED, WITH_TIKV},
 };
 use crate::admission::installed;
 
@@ -13,7 +13,9 @@ const CLAIMS: [&str; 3] = ["data-demo-tikv-0", "data-demo-tikv-1", "data-demo-ti
 
 #[test]
 fn a_new_member_gets_raft_and_no_upgrade_changes_the_order_by_itself() {
-    for (namespace, tikv) in [("order-own", WITH_TIKV), ("order-existing", EXISTING_TIKV)] {
+    for (namespace, tikv) in
+        [("order-own", WITH_TIKV), ("order-existing", EXISTING_TIKV), ("order-managed", MANAGED)]
+    {
         let release = Release(namespace);
         let order_after = |values: &[&str]| {
             let chart = folder("cairn-cluster");
