@@ -60,6 +60,8 @@ cairn_metrics::metrics! {
     ledger_conditions: Gauges = gauges("cairn_operator_ledger_condition", "boolean", &[NAMESPACE, LEDGER, CONDITION, STATUS, ANY_REASON]);
     /// Always 1, for each ledger whose condition Restorable is false.
     ledger_not_restorable: Gauges = gauges("cairn_operator_ledger_not_restorable", "boolean", &[NAMESPACE, LEDGER, MESSAGE]);
+    /// Unix time at which the first certificate of a ledger's managed TiKV expires.
+    ledger_tikv_expiry: Gauges = gauges("cairn_operator_ledger_tikv_certificate_expiry_seconds", "seconds", &[NAMESPACE, LEDGER]);
     /// Unix time at which the last LedgerBackup of a ledger completed. Only the leader reports it.
     ledger_last_backup: Gauges = gauges("cairn_operator_ledger_last_backup_timestamp_seconds", "seconds", &[NAMESPACE, LEDGER]);
     /// The LedgerBackupSchedules of a ledger. Only the leader reports them.

@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use tracing::warn;
+
 use crate::{
     apply::ApplyError,
     check::{Checked, Refusal, check},
@@ -41,7 +43,9 @@ pub async fn reconcile(
     if !matches!(error, ApplyError::Transient { .. }) {
         // The status names the objects that still have their owner, and the rest of the spec does not wait for them.
         let Some(state) = context.observe(name).await? else { return Ok(PassResult::Gone) };
-        follow_spec(name, context, state).await?;
+        if let Err(error) = follow_spec(name, context, state).await {
+            warn!(%error, "the pass failed");
+        }
     }
     Err(ReconcileError::Apply { error, progress: false })
 }

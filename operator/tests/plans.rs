@@ -48,6 +48,9 @@ mod stores;
 #[cfg(test)]
 #[path = "simulation/turns.rs"]
 mod turns;
+#[cfg(test)]
+#[path = "simulation/volumes.rs"]
+mod volumes;
 
 use std::{error::Error, fmt::Write as _, fs, path::Path};
 

@@ -4,8 +4,14 @@
 
 use super::{Alert, AlertTest, ExpectedAlert, Severity, cluster};
 
-pub(super) const ALERTS: &[Alert] =
-    &[CLUSTER_DEGRADED, NOT_RESTORABLE, BACKUP_STALE, BACKUP_UNVERIFIED, REHEARSAL_FAILED];
+pub(super) const ALERTS: &[Alert] = &[
+    CLUSTER_DEGRADED,
+    NOT_RESTORABLE,
+    BACKUP_STALE,
+    BACKUP_UNVERIFIED,
+    REHEARSAL_FAILED,
+    TIKV_CERTIFICATE_EXPIRING,
+];
 
 const CLUSTER_DEGRADED: Alert = Alert {
     name: "CairnClusterDegraded",
@@ -137,6 +143,27 @@ const REHEARSAL_FAILED: Alert = Alert {
                 (r#"cairn_operator_ledger_restore_rehearsals{a, reason="Restored"}"#, "1+0x30"),
                 (r#"cairn_operator_ledger_restore_rehearsals{a, reason="Running"}"#, "1+0x30"),
             ])
+            .silent_at("20m"),
+    ],
+};
+
+/// The certificates are renewed when 60 days are left, so renewals have failed for a month.
+const TIKV_CERTIFICATE_EXPIRING: Alert = Alert {
+    name: "CairnTikvCertificateExpiring",
+    severity: Severity::Warning,
+    hold: "15m",
+    expression: "
+        max by (CLUSTER) (OF_LEDGER(cairn_operator_ledger_tikv_certificate_expiry_seconds)) - time() < 30 * 86400
+    ",
+    cluster_expression: None,
+    summary: "The certificates of the TiKV of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} are not renewed",
+    description: "They expire in {{ $value | humanizeDuration }}. Then the ledger stops.",
+    tests: &[
+        AlertTest::new("the Job fails")
+            .series(&[("cairn_operator_ledger_tikv_certificate_expiry_seconds{a}", "865200+0x30")])
+            .fires_at("20m", &[cluster("10d 0h 0m 0s")]),
+        AlertTest::new("a renewal is due")
+            .series(&[("cairn_operator_ledger_tikv_certificate_expiry_seconds{a}", "5184000+0x30")])
             .silent_at("20m"),
     ],
 };

@@ -50,6 +50,7 @@ const NOT_SHOWN: &[(&str, &str)] = &[
     ("cairn_operator_ledger_last_backup_timestamp_seconds", "`kubectl cairn status` shows it"),
     ("cairn_operator_ledger_backup_schedules", "its alerts matter"),
     ("cairn_operator_ledger_restore_rehearsals", "its alert matters"),
+    ("cairn_operator_ledger_tikv_certificate_expiry_seconds", "its alert matters"),
     ("cairn_recoveries", "it changes only when the members sign a recovery"),
     (
         "cairn_operator_backup_schedules",

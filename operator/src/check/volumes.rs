@@ -17,6 +17,8 @@ use crate::{
 };
 
 const MEBIBYTE: u64 = 1 << 20;
+/// The field for the volumes of nodes that have none of their own.
+const COMMON_FIELD: &str = "spec.storage.data";
 
 /// Refuses sizes that are not quantities above 0.
 pub(super) fn check_sizes(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
@@ -43,11 +45,7 @@ pub(super) fn adopt_existing(
         let Some(live) = find_claim(name, &validator.name, observed) else { continue };
         let text = |pointer| live.pointer(pointer).and_then(Value::as_str);
         let mut volume = validator.storage.as_ref().unwrap_or(&spec.storage.data).clone();
-        if let Some(message) = why_too_large(&volume.size, live) {
-            let refusal = refuse_storage(validator, message);
-            let (reason, condition) = (Reason::ResizeInfeasible, ConditionType::StorageHealthy);
-            refusals.push(Refusal { reason, condition, ..refusal });
-        }
+        refusals.extend(refuse_infeasible(&storage_field(validator), &volume.size, live));
         volume.size = size_to_request(&volume.size, live);
         if let (Some(wanted), Some(class)) =
             (&mut volume.storage_class_name, text("/spec/storageClassName"))
@@ -61,6 +59,16 @@ pub(super) fn adopt_existing(
             class.clone_into(wanted);
         }
         validator.storage = Some(volume);
+    }
+    if let Some(observers) = &spec.observers {
+        let (field, volume) = match &observers.storage {
+            Some(own) => ("spec.observers.storage", own),
+            None => (COMMON_FIELD, &spec.storage.data),
+        };
+        for ordinal in 0..observers.replicas {
+            let claim = observed.object(Kind::PersistentVolumeClaim, name.observer_claim(ordinal));
+            refusals.extend(claim.and_then(|live| refuse_infeasible(field, &volume.size, live)));
+        }
     }
     dedup_by_field(refusals)
 }
@@ -87,21 +95,30 @@ fn capacity_if_infeasible(claim: &Value) -> Option<&str> {
     status["capacity"]["storage"].as_str().filter(|_| is_infeasible)
 }
 
-fn why_too_large(wanted: &Quantity, claim: &Value) -> Option<String> {
+/// Refuses a size that the claim requests in vain.
+fn refuse_infeasible(field: &str, wanted: &Quantity, claim: &Value) -> Option<Refusal> {
     let capacity = capacity_if_infeasible(claim)?;
     let requested = claim["spec"]["resources"]["requests"]["storage"].as_str()?;
     let name = claim["metadata"]["name"].as_str()?;
-    (bytes(requested) == bytes(&wanted.0)).then(|| {
-        format!("the driver cannot enlarge {name} from {capacity} to {requested}: set a lower size")
+    (bytes(requested) == bytes(&wanted.0)).then(|| Refusal {
+        reason: Reason::ResizeInfeasible,
+        condition: ConditionType::StorageHealthy,
+        field: field.to_owned(),
+        message: format!(
+            "the driver cannot enlarge {name} from {capacity} to {requested}: set a lower size"
+        ),
     })
 }
 
 fn refuse_storage(validator: &ValidatorSpec, message: String) -> Refusal {
-    let field = match validator.storage {
+    Refusal::invalid(&storage_field(validator), message)
+}
+
+fn storage_field(validator: &ValidatorSpec) -> String {
+    match validator.storage {
         Some(_) => format!("spec.validators[{}].storage", validator.name),
-        None => "spec.storage.data".into(),
-    };
-    Refusal::invalid(&field, message)
+        None => COMMON_FIELD.into(),
+    }
 }
 
 /// A field that is wrong for every volume is reported once.

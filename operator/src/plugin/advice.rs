@@ -84,7 +84,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::VolumeLost,            "if the volume still exists, bind its claim to it again; else give the validator a memberKeySecret, or remove it and add it anew"),
     (Reason::VolumeTerminating,     "the volume is deleted when its pod stops: the message says how to keep it"),
     (Reason::VolumeForeignChain,    "the volume belongs to another ledger: delete the claim, or give the ledger another name"),
-    (Reason::ResizeInfeasible,      "lower spec.storage.data.size; kubectl describe pvc has the driver's message"),
+    (Reason::ResizeInfeasible,      "lower the size that is named; kubectl describe pvc has the driver's message"),
     (Reason::RetentionNotInForce,   "do not delete the ledger; let the operator patch the objects that the message names"),
     (Reason::DiskFull,              "let the volumes grow: set spec.storage.data.size to more"),
     (Reason::BackupConflict,        "delete no volume and no backup; the message and the runbook CairnValidatorNotVoting have the steps"),

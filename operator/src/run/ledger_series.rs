@@ -6,7 +6,7 @@ use cairn_metrics::Gauges;
 use kube::ResourceExt;
 
 use crate::{
-    backup::NamespaceBackups,
+    backup::{NamespaceBackups, why_not_restorable},
     condition::{ConditionStatus, ConditionType, Reason},
     crd::{BackupPhase, BlockchainCluster},
     metrics::Metrics,
@@ -40,6 +40,7 @@ impl Series {
 pub(super) struct StatusSeries {
     conditions: Series,
     not_restorable: Series,
+    tikv_expiries: Series,
 }
 
 impl StatusSeries {
@@ -58,8 +59,14 @@ impl StatusSeries {
                 let ready = ConditionType::Ready.as_str();
                 *series.conditions.entry(&[namespace, name, ready, unknown, unknown]) = 1;
             }
-            if let Some(message) = crate::backup::why_not_restorable(cluster) {
+            if let Some(message) = why_not_restorable(cluster) {
                 *series.not_restorable.entry(&[namespace, name, message]) = 1;
+            }
+            let secrets = cluster.status.as_ref().and_then(|status| status.secrets.as_ref());
+            if let Some(expiry) =
+                secrets.and_then(|secrets| secrets.tikv_certificates_expire.as_ref())
+            {
+                *series.tikv_expiries.entry(&[namespace, name]) = expiry.0.as_second();
             }
         }
         series
@@ -69,6 +76,7 @@ impl StatusSeries {
     pub(super) fn replace(&mut self, metrics: &Metrics, next: Self) {
         self.conditions.replace(&metrics.ledger_conditions, next.conditions);
         self.not_restorable.replace(&metrics.ledger_not_restorable, next.not_restorable);
+        self.tikv_expiries.replace(&metrics.ledger_tikv_expiry, next.tikv_expiries);
     }
 }
 
@@ -127,6 +135,34 @@ impl BackupSeries {
                 // The reason follows the ledger's namespace and name.
                 totals.with_label_values(&labels[2..]).add(*count);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::metrics::Format;
+
+    #[test]
+    fn a_ledger_has_the_expiry_of_its_tikv_and_is_unknown_without_conditions() {
+        let state = json!({ "ready": true, "reason": "Ready", "message": "" });
+        let cluster = json!({
+            "metadata": { "name": "demo", "namespace": "red" },
+            "spec": { "validators": [{ "name": "alice" }] },
+            "status": { "secrets": { "state": state, "tikvCertificatesExpire": "1970-01-02T00:00:00Z" } },
+        });
+        let clusters = [Arc::new(serde_json::from_value(cluster).unwrap())];
+        let metrics = Metrics::new();
+        StatusSeries::default().replace(&metrics, StatusSeries::new(&clusters));
+        let page = metrics.page(Format::Text);
+        for series in [
+            r#"tikv_certificate_expiry_seconds{ledger="demo",ledger_namespace="red"} 86400"#,
+            r#"reason="Unknown",status="Unknown",type="Ready"} 1"#,
+        ] {
+            assert!(page.lines().any(|line| line.ends_with(series)), "{page}");
         }
     }
 }

@@ -502,6 +502,10 @@ spec:
         oldObject == null || oldObject.spec.suspend || object.spec.suspend || has(oldObject.spec.api.tls) == has(object.spec.api.tls)
       message: "MixedProtocols: until all validators are updated, some serve HTTP and some HTTPS; to switch all at once, change api.tls together with suspend: true"
     - expression: >-
+        oldObject == null ||
+        !quantity(string(object.spec.storage.data.size)).isLessThan(quantity(string(oldObject.spec.storage.data.size)))
+      message: "SizeLowered: volumes that have grown keep their size"
+    - expression: >-
         oldObject == null || oldObject.spec.validators.all(old, !has(old.memberKeySecret) ||
         (object.spec.?memberKeys.orValue('') == 'Secrets' && old.memberKeySecret.name == object.metadata.name + '-' + old.name + '-member-key') ||
         object.spec.validators.all(v, v.name != old.name || has(v.memberKeySecret)))

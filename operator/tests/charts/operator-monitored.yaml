@@ -605,6 +605,18 @@ spec:
         summary: "A restore rehearsal of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} has failed or is overdue"
         description: "A real restore may fail, too. kubectl get ledgerrestorerehearsals --namespace {{ $labels.namespace }} --output wide has the cause."
         runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnRestoreRehearsalFailed.md"
+    - alert: CairnTikvCertificateExpiring
+      expr: |-
+        max by (namespace, cairndb_io_cluster) (label_replace(label_replace(
+          cairn_operator_ledger_tikv_certificate_expiry_seconds,
+          "namespace", "$1", "ledger_namespace", "(.+)"), "cairndb_io_cluster", "$1", "ledger", "(.+)")) - time() < 30 * 86400
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: "The certificates of the TiKV of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} are not renewed"
+        description: "They expire in {{ $value | humanizeDuration }}. Then the ledger stops."
+        runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvCertificateExpiring.md"
 ---
 # Source: cairn-operator/templates/servicemonitor.yaml
 apiVersion: monitoring.coreos.com/v1

@@ -29,7 +29,7 @@ fn breaks(simulation: &mut Simulation, how: &str) {
 }
 
 /// As if the TiKV with the blocks is gone.
-fn lose_store(simulation: &mut Simulation) {
+pub(crate) fn lose_store(simulation: &mut Simulation) {
     for name in ["alice", "bob", "carol", "dave"] {
         simulation.broken.insert(name.into(), "unready".into());
     }
@@ -81,8 +81,8 @@ const TABLE: &[Row] = &[
                                                          "Reconciling NoQuorum",      "Progressing NoQuorum"),
 ];
 
-#[test]
-fn flux_and_argo_cd_tell_waiting_from_failure() {
+/// Reports the skip if Lua is missing.
+pub(crate) fn has_lua() -> bool {
     let has_lua = Command::new(LUA).arg("-v").output().is_ok();
     if !has_lua {
         cairn_testing::report_skip(
@@ -90,6 +90,12 @@ fn flux_and_argo_cd_tell_waiting_from_failure() {
             "Lua is missing: apt-get install lua5.1",
         );
     }
+    has_lua
+}
+
+#[test]
+fn flux_and_argo_cd_tell_waiting_from_failure() {
+    let has_lua = has_lua();
     for (row, (happens, for_flux, for_argo)) in TABLE.iter().enumerate() {
         let mut simulation = settled();
         happens(&mut simulation);
@@ -107,7 +113,7 @@ fn flux_and_argo_cd_tell_waiting_from_failure() {
 }
 
 /// Runs the health check without the libraries that Argo CD leaves out.
-fn health(object: &Value) -> String {
+pub(crate) fn health(object: &Value) -> String {
     let lua = Command::new(LUA).arg("-").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
     let mut lua = lua.expect("Lua runs");
     let program = format!(

@@ -10,7 +10,7 @@ use cairn_operator::{
 };
 use serde_json::{Value, json};
 
-use super::{serving::settled, set};
+use super::{gitops, serving::settled, set};
 
 /// A namespace with the ledger `m`.
 struct Namespace {
@@ -86,6 +86,22 @@ impl Namespace {
 
     fn reason(&self) -> &str {
         &self.ledger.status.as_ref().unwrap().conditions[0].reason
+    }
+}
+
+#[test]
+fn a_shard_without_a_quorum_degrades_its_ledger() {
+    let mut shard = settled();
+    gitops::lose_store(&mut shard);
+    let mut namespace = Namespace::of_two_linked_shards();
+    namespace.clusters[1]["status"]["conditions"] = json!(shard.cluster.status.unwrap().conditions);
+    namespace.pass();
+    let conditions = &namespace.ledger.status.as_ref().unwrap().conditions;
+    let degraded = conditions.iter().find(|condition| condition.type_ == "Degraded").unwrap();
+    assert_eq!((&*degraded.status, &*degraded.reason), ("True", "NoQuorum"));
+    if gitops::has_lua() {
+        let health = gitops::health(&json!(namespace.ledger));
+        assert!(health.starts_with("Degraded NoQuorum: m-1: "), "{health}");
     }
 }
 

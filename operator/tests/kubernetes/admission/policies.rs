@@ -107,6 +107,13 @@ fn specs_with_a_surprising_effect_get_a_warning() {
     };
     assert!(switch(false).unwrap_err().contains("MixedProtocols"));
     switch(true).unwrap();
+    let resize = |size: &str| {
+        let patch = json!({"spec": {"storage": {"data": {"size": size}}}}).to_string();
+        let flags = ["--dry-run=server", "--warnings-as-errors", "--type=merge", "-p", &patch];
+        servers.kubectl(&[&["-n", NAMESPACE, "patch", "bcc", "plain"], &flags[..]].concat())
+    };
+    assert!(resize("999Mi").unwrap_err().contains("SizeLowered"));
+    resize("100Gi").unwrap();
 }
 
 #[test]
