@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, fs, process::Command, sync::Arc};
 
 use cairn_operator::{
     components::secrets::{SecretsReport, SecretsRequest},
-    crd::SecretNeed::{New, Required},
+    crd::{
+        SecretNeed::{New, Required},
+        SecretsStatus,
+    },
     task::secrets::{SecretsError, provide},
 };
 use cairn_testing::Scratch;
@@ -317,6 +320,45 @@ async fn a_new_ledger_is_restorable_and_its_restore_waits_for_the_saved_secrets(
     })
     .await;
     assert_eq!(later.contents().await, environment.contents().await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_whole_system_gets_its_secrets_and_an_annotation_renews_its_certificates() {
+    let environment = Environment::new("secrets-system").await;
+    let _operator = environment.operator();
+    let example = crate::charts::root().join("examples/system.yaml");
+    environment.kubectl_here(&["apply", "-f", example.to_str().unwrap()]).unwrap();
+    let until_ready = async |is_renewed: bool| {
+        let holds = |secrets: &SecretsStatus| {
+            secrets.state.ready
+                && secrets.present.len() == 9
+                && secrets.renewal.is_some() == is_renewed
+                && secrets.gateway_fingerprint.is_some()
+                && secrets.tikv_certificates_expire.is_some()
+        };
+        environment
+            .wait_for("demo", "the Job has reported", |status| {
+                status.0.secrets.as_ref().is_some_and(holds)
+            })
+            .await;
+        environment.contents().await
+    };
+    let made = until_ready(false).await;
+    environment
+        .kubectl_here(&["annotate", "bcc/demo", "cairndb.io/renew-certificates=$(now)"])
+        .unwrap();
+    let renewed = until_ready(true).await;
+    let mut changed = changes(&made, &renewed);
+    changed.retain(|entry| !entry.ends_with("/renewal"));
+    assert_eq!(changed, ["demo-tikv-client/tls.crt", "demo-tikv-server/tls.crt"]);
+
+    environment.delete_secret("demo-tikv-ca").await;
+    environment.kubectl_here(&["create", "job", "daily", "--from=cronjob/demo-secrets"]).unwrap();
+    environment
+        .wait_for("demo", "the failure is named", |status| {
+            status.because("ComponentsReady", "SecretsJobFailed")
+        })
+        .await;
 }
 
 /// The operator's account can make only the bindings of the Jobs' accounts.

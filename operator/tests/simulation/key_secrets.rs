@@ -164,6 +164,16 @@ fn no_key_is_made_for_a_validator_that_a_chain_may_know() {
 }
 
 #[test]
+fn a_shard_is_restored_with_the_secrets_that_all_shards_had() {
+    let restore = json!({ "restore": { "from": { "url": "s3://backups/demo" } } });
+    let mut simulation = with(json!({ "memberKeys": "Secrets", "bootstrap": restore }));
+    simulation.cluster.metadata.labels =
+        Some([(LABEL_SHARDED_LEDGER.into(), "market".into())].into());
+    report(&mut simulation, "market", true);
+    assert_eq!(place(&simulation, "alice"), "market-alice-member-key");
+}
+
+#[test]
 fn saved_keys_make_a_ledger_restorable_without_an_election() {
     // A single validator could not have another key elected.
     for names in [&FOUR[..1], &FOUR[..]] {
