@@ -15,7 +15,7 @@ use serde_json::Value;
 pub use objects::SECRETS_MOUNT;
 pub use request::{SecretsReport, SecretsRequest};
 
-use super::{Component, ComponentPlan, ObservedComponents, Write, kinds};
+use super::{Component, ComponentPlan, ObservedComponents, Write, kinds, tikv};
 use crate::{
     backup::{job_condition, pod_problem},
     condition::Reason,
@@ -27,7 +27,7 @@ use crate::{
 /// Whether the spec asks for this component.
 #[must_use]
 pub fn is_wanted(cluster: &BlockchainCluster) -> bool {
-    cluster.spec.has_keys_in_secrets() || cluster.spec.gateway.is_some() || has_own_tikv(cluster)
+    cluster.spec.has_keys_in_secrets() || cluster.spec.gateway.is_some() || tikv::is_wanted(cluster)
 }
 
 /// Plans the next writes, and the status.
@@ -66,10 +66,6 @@ pub fn plan(observed: &ObservedComponents<'_>) -> ComponentPlan<SecretsStatus> {
     ComponentPlan { writes, status: Some(status) }
 }
 
-fn has_own_tikv(cluster: &BlockchainCluster) -> bool {
-    cluster.spec.tikv.as_ref().is_some_and(|tikv| tikv.managed.is_some())
-}
-
 /// Whether `status.members` says which member keys the present spec needs.
 fn are_needs_known(cluster: &BlockchainCluster) -> bool {
     let reported = cluster.status.as_ref().and_then(|status| status.observed_generation);
@@ -91,7 +87,7 @@ fn request(observed: &ObservedComponents<'_>, status: &SecretsStatus) -> Secrets
             }
         }),
         gateway_keys: gateway.is_some_and(|gateway| gateway.keys_secret_name.is_none()),
-        certificates: has_own_tikv(cluster),
+        certificates: tikv::is_running(observed),
         renewal: cluster
             .annotations()
             .get(ANNOTATION_RENEW)

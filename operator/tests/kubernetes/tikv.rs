@@ -15,6 +15,7 @@ use cairn_operator::{
 };
 use k8s_openapi::api::{
     apps::v1::StatefulSet,
+    batch::v1::CronJob,
     core::v1::{ConfigMap, PersistentVolumeClaim, Pod},
     policy::v1::PodDisruptionBudget,
 };
@@ -261,6 +262,8 @@ async fn the_data_outlives_a_refused_spec_and_a_spec_without_tikv() {
 
     tikv.environment.apply("demo", crate::environment::four()).await;
     tikv.wait_for("TikvInUse", "").await;
+    let renewal = tikv.environment.api::<CronJob>().get("demo-secrets").await.unwrap();
+    assert!(renewal.metadata.deletion_timestamp.is_none());
     assert_eq!(tikv.uids().await, before);
 
     // PDs with new volumes must not be taken for the cluster that has the data.
