@@ -95,6 +95,10 @@ pub const PORT_GATEWAY_ADMIN: u16 = 9981;
 pub const PORT_PD: u16 = 2379;
 /// Port at which the sidecar of a PD or a store serves what PD knows, and metrics.
 pub const PORT_TIKV_ADMIN: u16 = 9988;
+/// The common name in the certificate of PDs and stores.
+pub const TIKV_SERVER_NAME: &str = "cairn-tikv";
+/// The common name in the certificate with which validators connect to a managed TiKV.
+pub const TIKV_CLIENT_NAME: &str = "cairn";
 /// The number of PDs in a TiKV that the operator runs.
 pub const PD_REPLICAS: u32 = 3;
 

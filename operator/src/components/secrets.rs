@@ -9,6 +9,7 @@ mod request;
 #[cfg(test)]
 mod tests;
 
+use jiff::SignedDuration;
 use kube::ResourceExt;
 use serde_json::Value;
 
@@ -23,6 +24,9 @@ use crate::{
     manifest::{controller_uid, short_hash},
     names::{ANNOTATION_RENEW, ANNOTATION_RETURNS},
 };
+
+/// Certificates with less life left than this are overdue for their renewal.
+const OVERDUE: SignedDuration = SignedDuration::from_hours(50 * 24);
 
 /// Whether the spec asks for this component.
 #[must_use]
@@ -126,6 +130,7 @@ fn may_have_had_gateway(observed: &ObservedComponents<'_>, status: &SecretsStatu
         object["kind"] == kinds::CLAIM.kind && made.is_some() && made < created
     });
     status.gateway_fingerprint.is_some()
+        || status.absent.contains(&observed.name().gateway_secret())
         || has_served
         || has_earlier_volume
         || cluster.spec.bootstrap.restore.is_some()
@@ -182,6 +187,11 @@ fn state(
     }
     let mut lost = Vec::new();
     let mut is_due = request.renewal.is_some() && request.renewal != status.renewal;
+    // The CronJob has not renewed them, or its report was not seen.
+    is_due |= status
+        .tikv_certificates_expire
+        .as_ref()
+        .is_some_and(|expiry| expiry.0.duration_since(observed.now) < OVERDUE);
     for (name, need) in request.secrets() {
         match (need, status.absent.contains(&name)) {
             (SecretNeed::Required, true) => lost.push(name),

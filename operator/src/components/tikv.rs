@@ -133,8 +133,8 @@ pub fn plan(
     [status.pd, status.stores] = groups.each_ref().map(|group| health::count(&servers, group));
     let obstacle = health::find_obstacle(&servers, view, recorded_id, observed.now);
     let outdated: Vec<_> = servers.iter().filter(|server| server.is_outdated).collect();
-    let is_whole = obstacle.is_none() && view.is_ok_and(|view| view.lagging_regions == 0);
-    let restart = health::next_restart(&servers, is_whole, observed.now);
+    let restart =
+        health::next_restart(&servers, view.ok().filter(|_| obstacle.is_none()), observed.now);
     if let Some(server) = restart.filter(|server| has_current_template(observed, server.group))
         && let Some(pod) = server.pod
     {

@@ -62,7 +62,9 @@ impl Arguments {
                 std::fs::write(&config, text)
                     .map_err(|error| format!("cannot write {}: {error}", config.display()))?;
             }
-            Step::PrepareStore => prepare::patiently(|| prepare::store(&pd, &name, &data))?,
+            Step::PrepareStore => prepare::patiently(|| {
+                prepare::store(&pd, &name, &data, || std::thread::sleep(prepare::SILENCE))
+            })?,
             Step::Sidecar(arguments) => arguments.run(name, pd, tls).await?,
         }
         Ok(())

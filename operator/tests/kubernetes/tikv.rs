@@ -255,6 +255,17 @@ async fn the_data_outlives_a_refused_spec_and_a_spec_without_tikv() {
     .await;
     let before = tikv.uids().await;
 
+    // PDs with new volumes must not be taken for the cluster that has the data.
+    tikv.view.lock().unwrap().cluster_id = "78".into();
+    let status = tikv.wait_for("TikvNotWhole", "the volumes are of another").await;
+    assert_eq!(status.cluster_id.as_deref(), Some("77"));
+    tikv.environment
+        .wait_for("demo", "the ledger is degraded", |status| {
+            status.is("Degraded", "True") && status.because("Degraded", "TikvNotWhole")
+        })
+        .await;
+    tikv.view.lock().unwrap().cluster_id = "77".into();
+
     tikv.environment.apply("demo", spec(json!({ "stores": { "config": "[storage" } }))).await;
     tikv.wait_for("SpecInvalid", "stores.config").await;
     assert!(!has_owner().await);
@@ -265,16 +276,38 @@ async fn the_data_outlives_a_refused_spec_and_a_spec_without_tikv() {
     let renewal = tikv.environment.api::<CronJob>().get("demo-secrets").await.unwrap();
     assert!(renewal.metadata.deletion_timestamp.is_none());
     assert_eq!(tikv.uids().await, before);
+}
 
-    // PDs with new volumes must not be taken for the cluster that has the data.
-    tikv.view.lock().unwrap().cluster_id = "78".into();
-    let status = tikv.wait_for("TikvNotWhole", "the volumes are of another").await;
-    assert_eq!(status.cluster_id.as_deref(), Some("77"));
-    tikv.environment
-        .wait_for("demo", "the ledger is degraded", |status| {
-            status.is("Degraded", "True") && status.because("Degraded", "TikvNotWhole")
-        })
-        .await;
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_store_restarts_although_it_is_behind_and_a_wrong_image_can_be_taken_back() {
+    let tikv = Tikv::new("tikv-stuck").await;
+    let _operator = tikv.environment.operator();
+    tikv.environment.apply("demo", spec(json!({}))).await;
+    tikv.settle().await;
+    let image = async |ordinal: usize| {
+        json!(tikv.pods().await.get(3 + ordinal))["spec"]["containers"][0]["image"].take()
+    };
+    let working = image(0).await;
+
+    {
+        let mut view = tikv.view.lock().unwrap();
+        view.stores[1].available = 2;
+        view.lagging_regions = 9;
+    }
+    tikv.environment.apply("demo", spec(json!({ "stores": { "image": "typo:1" } }))).await;
+    until("the full store restarts", async || {
+        (image(1).await == "typo:1").then_some(()).ok_or_else(String::new)
+    })
+    .await;
+
+    tikv.environment.apply("demo", spec(json!({}))).await;
+    until("it has its image again", async || {
+        (tikv.pods().await.len() == 6 && image(1).await == working)
+            .then_some(())
+            .ok_or_else(String::new)
+    })
+    .await;
+    assert_eq!(tikv.settle().await, ["demo-tikv-store-1"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -105,6 +105,19 @@ fn a_job_runs_once_and_again_when_the_annotation_changes() {
 }
 
 #[test]
+fn a_job_runs_when_the_cron_job_has_not_renewed_the_certificates() {
+    let mut ledger = Ledger::new(&json!({ "tikv": { "managed": {} } }));
+    let request = ledger.pass().unwrap();
+    ledger.succeed(&request);
+    ledger.pass();
+    ledger.objects.clear();
+    for (expiry, is_due) in [("1970-03-01T00:00:00Z", false), ("1970-02-01T00:00:00Z", true)] {
+        ledger.cluster["status"]["secrets"]["tikvCertificatesExpire"] = expiry.into();
+        assert_eq!(ledger.pass().is_some(), is_due, "{expiry}");
+    }
+}
+
+#[test]
 fn a_failure_is_named_until_a_later_job_succeeds() {
     let mut ledger = Ledger::new(&json!({ "tikv": { "managed": {} } }));
     let request = ledger.pass().unwrap();
@@ -130,6 +143,7 @@ fn no_gateway_secret_is_made_where_accounts_may_exist() {
         (json!({}), json!({ "chainId": "ab" }), claim("2030-01-01T00:00:00Z"), SecretNeed::New),
         (pinned.clone(), json!({ "chainId": "ab" }), json!({}), SecretNeed::New),
         (pinned, json!({}), json!({}), SecretNeed::Required),
+        (json!({}), json!({ "secrets": { "absent": ["demo-gateway-secret"] } }), json!({}), SecretNeed::Required),
         (json!({}), json!({}), claim("2029-12-31T23:59:59Z"), SecretNeed::Required),
         (json!({}), json!({ "gateway": { "fingerprint": "0123" } }), json!({}), SecretNeed::Required),
         (json!({ "bootstrap": { "restore": { "from": {} } } }), json!({}), json!({}), SecretNeed::Required),

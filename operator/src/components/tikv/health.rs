@@ -34,6 +34,8 @@ pub(super) struct Server<'a> {
     /// Whether PD says that it works.
     is_up: bool,
     leads: bool,
+    /// Whether it is a store with at most a quarter of its capacity left.
+    is_filling: bool,
     /// Whether its claim is being deleted, which waits for the pod.
     loses_volume: bool,
 }
@@ -49,11 +51,10 @@ impl<'a> Server<'a> {
             let member =
                 view.and_then(|view| view.members.iter().find(|member| member.name == name));
             let mut stores = view.iter().flat_map(|view| &view.stores);
+            let store = stores.find(|store| store.name == name && store.state == StoreState::Up);
             let is_up = match group.role {
                 Role::Pd => member.is_some_and(|member| member.is_healthy),
-                Role::Store => {
-                    stores.any(|store| store.name == name && store.state == StoreState::Up)
-                }
+                Role::Store => store.is_some(),
             };
             let is_outdated = pod.is_some_and(|pod| {
                 pod["metadata"]["annotations"][ANNOTATION_TEMPLATE] != group.template_hash.as_str()
@@ -66,6 +67,9 @@ impl<'a> Server<'a> {
                 pod,
                 is_outdated,
                 is_up,
+                is_filling: store.is_some_and(|store| {
+                    store.capacity > 0 && store.available <= store.capacity / 4
+                }),
                 leads: member.is_some_and(|member| member.leads),
                 loses_volume,
                 name,
@@ -189,10 +193,10 @@ pub(super) fn find_obstacle(
 }
 
 /// The outdated server that can restart without harm: PDs before stores, as an upgrade of TiKV requires, and PD's
-/// leader after its followers. `is_whole` is PD's word that every server is up and no replica is missing or behind.
+/// leader after its followers. `whole` is PD's view, if every server is up and no replica is missing.
 pub(super) fn next_restart<'a>(
     servers: &'a [Server<'a>],
-    is_whole: bool,
+    whole: Option<&PdView>,
     now: Timestamp,
 ) -> Option<&'a Server<'a>> {
     // Deleting the pod would complete the deletion of its volume, which only a person does.
@@ -209,8 +213,8 @@ pub(super) fn next_restart<'a>(
     let has_settled = |server: &Server<'_>| {
         server.pod.and_then(ready_since).is_some_and(|since| now.duration_since(since) >= SETTLE)
     };
-    if !is_whole || !servers.iter().all(has_settled) {
-        return None;
-    }
+    let view = whole.filter(|_| servers.iter().all(has_settled))?;
+    // A full store falls behind, and catches up only once a restart has given it its larger capacity.
+    let outdated = outdated.filter(|server| view.lagging_regions == 0 || server.is_filling);
     outdated.min_by_key(|server| (server.group.role == Role::Store, server.leads))
 }

@@ -11,6 +11,7 @@ use k8s_openapi::{
 use serde_json::{Value, json};
 
 use super::{
+    health::ready_since,
     objects::{CLUSTER_ID_KEY, Group},
     volumes,
 };
@@ -20,6 +21,7 @@ use crate::{
     manifest::hash,
     names::{
         ANNOTATION_CONFIG, ANNOTATION_RESTARTED, ANNOTATION_TEMPLATE, PORT_PD, PORT_TIKV_ADMIN,
+        TIKV_CLIENT_NAME, TIKV_SERVER_NAME,
     },
     objects::{
         add_common_metadata, affinity, container_port, merge,
@@ -34,6 +36,8 @@ use crate::{
 
 const PD_IMAGE: &str = "docker.io/pingcap/pd:v8.5.7";
 const STORE_IMAGE: &str = "docker.io/pingcap/tikv:v8.5.7";
+/// Annotation of a pod: the image of its server, before a webhook has rewritten it.
+const ANNOTATION_IMAGE: &str = "cairndb.io/image";
 const PORT_PD_PEERS: u16 = 2380;
 const PORT_STORE_STATUS: u16 = 20180;
 const DATA: &str = "/data";
@@ -158,6 +162,8 @@ fn tikv_toml(own: &str) -> Result<String, InvalidConfig> {
     merge(&mut config, &own);
     let paths = json!({ "security": {
         "ca-path": format!("{TLS}/ca.crt"), "cert-path": format!("{TLS}/tls.crt"), "key-path": format!("{TLS}/tls.key"),
+        // Without a list, the status port asks for no certificate, and lets anybody change the configuration.
+        "cert-allowed-cn": [TIKV_SERVER_NAME, TIKV_CLIENT_NAME],
     }});
     merge(&mut config, &paths);
     config.sort_all_objects();
@@ -179,6 +185,7 @@ fn finish(
     template["metadata"]["annotations"] = json!({
         "kubectl.kubernetes.io/default-container": group.role.label(),
         ANNOTATION_CONFIG: config,
+        ANNOTATION_IMAGE: template["spec"]["containers"][0]["image"],
         ANNOTATION_RESTARTED: spec.restarted_at,
     });
     add_common_metadata(&observed.cluster.spec, &mut template["metadata"]);
@@ -230,9 +237,12 @@ fn server(
     default_image: &str,
     default_resources: ResourceRequirements,
 ) -> Container {
-    // Another default must not change the version of a TiKV that has data.
-    let running = live_server(observed, group).and_then(|container| container["image"].as_str());
-    let image = group.spec.image.as_deref().or(running).unwrap_or(default_image);
+    let image = group
+        .spec
+        .image
+        .as_deref()
+        .or_else(|| running_image(observed, group))
+        .unwrap_or(default_image);
     let mounts = vec![
         mount("data", DATA),
         read_only_mount("tls", TLS),
@@ -245,6 +255,19 @@ fn server(
         resources: Some(group.spec.resources.clone().unwrap_or(default_resources)),
         ..restricted_container(group.role.label(), mounts)
     }
+}
+
+/// The image that the servers run, so that neither another default nor an old manifest changes the version of a TiKV
+/// that has data. The template's image does not count if only other images work, as after a typo.
+fn running_image<'a>(observed: &'a ObservedComponents<'_>, group: &Group) -> Option<&'a str> {
+    let pods = group.pods().filter_map(|pod| observed.object(kinds::POD, &pod));
+    let ready = pods.filter(|pod| ready_since(pod).is_some());
+    let working: Vec<_> =
+        ready.filter_map(|pod| pod["metadata"]["annotations"][ANNOTATION_IMAGE].as_str()).collect();
+    let newest = live_server(observed, group).and_then(|container| container["image"].as_str());
+    newest
+        .filter(|image| working.is_empty() || working.contains(image))
+        .or_else(|| working.first().copied())
 }
 
 /// The server's container in the StatefulSet, or in a pod while the StatefulSet is being replaced.

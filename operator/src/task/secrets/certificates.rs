@@ -56,11 +56,19 @@ impl Identity {
             let service = format!("{service}.{}.svc", cluster.namespace);
             hosts.extend([format!("*.{service}"), service]);
         }
-        Self { common_name: "cairn-tikv", hosts, usages: vec![ServerAuth, ClientAuth] }
+        Self {
+            common_name: crate::names::TIKV_SERVER_NAME,
+            hosts,
+            usages: vec![ServerAuth, ClientAuth],
+        }
     }
 
     pub(super) fn of_validators() -> Self {
-        Self { common_name: "cairn", hosts: BTreeSet::new(), usages: vec![ClientAuth] }
+        Self {
+            common_name: crate::names::TIKV_CLIENT_NAME,
+            hosts: BTreeSet::new(),
+            usages: vec![ClientAuth],
+        }
     }
 
     /// When a certificate expires. `None` if it is to be renewed: for its age, its names, or damage.

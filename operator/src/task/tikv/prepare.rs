@@ -12,6 +12,8 @@ use crate::components::tikv::StoreState;
 
 /// After so many attempts the container fails, so that the ledger's status can show why. The kubelet starts it again.
 const ATTEMPTS: u32 = 40;
+/// PD calls a store up for 20 s after its last heartbeat, and a store sends one every 10 s.
+pub(super) const SILENCE: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]
@@ -64,7 +66,7 @@ impl Member<'_> {
     /// Returns the text of `pd.toml`. `cluster_id` is empty if there has been no cluster.
     pub(super) fn prepare(&self, others: &Pd, cluster_id: &str) -> Result<String, PrepareError> {
         // With a log of its own, PD ignores the list of founders.
-        if files::exists(&self.data.join("member"))? {
+        if self.has_log()? {
             return Ok(self.found());
         }
         let members = match others.members() {
@@ -87,14 +89,21 @@ impl Member<'_> {
             }
             others.remove_member(earlier.member_id)?;
         }
-        // PD would continue an interrupted join with the members that it has noted in this file.
-        match fs::remove_file(self.data.join("join")) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-            _ => {}
+        // What an interrupted join has left would make PD skip this one.
+        if files::exists(&self.data.join("join"))? {
+            fs::remove_file(self.data.join("join"))?;
+        }
+        if files::exists(&self.data.join("member"))? {
+            fs::remove_dir_all(self.data.join("member"))?;
         }
         let urls: Vec<_> =
             self.other_endpoints().iter().map(|endpoint| format!("https://{endpoint}")).collect();
         Ok(format!("join = {}\n", json!(urls.join(","))))
+    }
+
+    /// PD creates its folder before it has reached the others, and its log afterwards.
+    fn has_log(&self) -> io::Result<bool> {
+        files::exists(&self.data.join("member/wal"))
     }
 
     fn found(&self) -> String {
@@ -107,18 +116,35 @@ impl Member<'_> {
     }
 }
 
-/// Retires the store that had this name, if the volume is empty. PD refuses a second store at one address.
-pub(super) fn store(pd: &Pd, name: &str, data: &Path) -> Result<(), PrepareError> {
+/// Retires the store that had this name, if the volume is empty. PD refuses a second store at one address. `pause`
+/// lasts until PD has missed a store that has ended together with this one.
+pub(super) fn store(
+    pd: &Pd,
+    name: &str,
+    data: &Path,
+    pause: impl Fn(),
+) -> Result<(), PrepareError> {
     for entry in fs::read_dir(data)? {
         if entry?.file_name() != "lost+found" {
             return Ok(());
         }
     }
+    if find_lost_store(pd, name)?.is_some() {
+        pause();
+        if let Some(id) = find_lost_store(pd, name)? {
+            pd.retire_store(id)?;
+        }
+    }
+    Ok(())
+}
+
+/// The id of the store that had this name, if the other stores can do without it.
+fn find_lost_store(pd: &Pd, name: &str) -> Result<Option<u64>, PrepareError> {
     let stores = pd.stores()?;
     let Some(earlier) =
         stores.iter().find(|store| store.name == name && store.state != StoreState::Leaving)
     else {
-        return Ok(());
+        return Ok(None);
     };
     if earlier.state == StoreState::Up {
         return Err(PrepareError::StillUp(earlier.id));
@@ -133,5 +159,5 @@ pub(super) fn store(pd: &Pd, name: &str, data: &Path) -> Result<(), PrepareError
     if !regions.is_empty() {
         return Err(PrepareError::NoMajority { store: earlier.id, regions: regions.len() });
     }
-    Ok(pd.retire_store(earlier.id)?)
+    Ok(Some(earlier.id))
 }

@@ -26,7 +26,9 @@ fn a_pd_without_data_founds_only_a_cluster_that_has_never_existed() {
     let founders = "initial-cluster = \"pd-0=https://pd-0.pd:2380,pd-1=https://pd-1.pd:2380,pd-2=https://pd-2.pd:2380\"\n";
     assert_eq!(member.prepare(&silent, "").unwrap(), founders);
     assert!(matches!(member.prepare(&silent, "7"), Err(PrepareError::NoQuorum(_))));
-    fs::create_dir(data.join("member")).unwrap();
+    fs::create_dir_all(data.join("member/snap")).unwrap();
+    assert!(member.prepare(&silent, "7").is_err(), "an interrupted join has left no log");
+    fs::create_dir(data.join("member/wal")).unwrap();
     assert_eq!(member.prepare(&silent, "7").unwrap(), founders, "with data it asks nobody");
 }
 
@@ -74,15 +76,19 @@ mod cluster {
             pd.stores().unwrap().iter().find(|other| other.id == store.id).unwrap().state
         };
         let [lost, other] = [&view.stores[0], &view.stores[1]];
-        let prepare = || prepare::store(&pd, &lost.name, &data);
+        let prepare = || prepare::store(&pd, &lost.name, &data, || ());
 
-        prepare::store(&pd, "a-new-store", &data).unwrap();
+        prepare::store(&pd, "a-new-store", &data, || ()).unwrap();
         assert!(matches!(prepare(), Err(PrepareError::StillUp(id)) if id == lost.id));
 
         servers.kill(process_of(lost));
-        servers.pause(process_of(other));
-        until("both are silent", || [lost, other].map(state_of) == [StoreState::Silent; 2]);
-        assert!(matches!(prepare(), Err(PrepareError::NoMajority { .. })));
+        until("it is silent", || state_of(lost) == StoreState::Silent);
+        let lose_other = || {
+            servers.pause(process_of(other));
+            until("the other is silent", || state_of(other) == StoreState::Silent);
+        };
+        let both_lost = prepare::store(&pd, &lost.name, &data, lose_other);
+        assert!(matches!(both_lost, Err(PrepareError::NoMajority { .. })));
 
         servers.resume(process_of(other));
         until("the other is up", || state_of(other) == StoreState::Up);
