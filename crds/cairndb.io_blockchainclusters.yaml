@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 6f6753f6e05dc8230a06079e4e89d2cb
+    cairndb.io/schema-hash: 62811898f29e95c4fb7f1c3ad45c1d94
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -3612,10 +3612,12 @@ spec:
                         additionalProperties:
                           maxLength: 63
                           type: string
+                        default: {}
                         description: Labels that a server's node must have. spec.nodeSelector by default.
                         maxProperties: 32
                         type: object
                       pd:
+                        default: {}
                         description: >-
                           The three PDs, which know where the data is. By default each has 2Gi, and
                           requests 100m and 256Mi.
@@ -3675,6 +3677,7 @@ spec:
                         maxLength: 64
                         type: string
                       stores:
+                        default: {}
                         description: >-
                           The stores, three of which have each key. By default each has 20Gi, requests
                           250m and 1Gi, and may use 2Gi.

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: ac4ca6a5df376c44536a9c9e6f329151
+    cairndb.io/schema-hash: 344dc2a82375c134ab69988c0625da40
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -3396,10 +3396,12 @@ spec:
                             additionalProperties:
                               maxLength: 63
                               type: string
+                            default: {}
                             description: Labels that a server's node must have. spec.nodeSelector by default.
                             maxProperties: 32
                             type: object
                           pd:
+                            default: {}
                             description: >-
                               The three PDs, which know where the data is. By default each has 2Gi, and
                               requests 100m and 256Mi.
@@ -3459,6 +3461,7 @@ spec:
                             maxLength: 64
                             type: string
                           stores:
+                            default: {}
                             description: >-
                               The stores, three of which have each key. By default each has 20Gi, requests
                               250m and 1Gi, and may use 2Gi.

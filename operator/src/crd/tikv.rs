@@ -16,13 +16,14 @@ use super::{ComponentState, rules, schemas};
 #[serde(rename_all = "camelCase")]
 pub struct ManagedTikvSpec {
     /// The three PDs, which know where the data is. By default each has 2Gi, and requests 100m and 256Mi.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub pd: Option<TikvServersSpec>,
+    #[serde(default)]
+    pub pd: TikvServersSpec,
     /// The stores, three of which have each key. By default each has 20Gi, requests 250m and 1Gi, and may use 2Gi.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stores: Option<TikvStoresSpec>,
+    #[serde(default)]
+    pub stores: TikvStoresSpec,
     /// Labels that a server's node must have. spec.nodeSelector by default.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    // Server-side apply makes null of an object whose last field it removes. The defaults keep this one from that.
+    #[serde(default)]
     #[schemars(schema_with = "schemas::node_labels")]
     pub node_selector: BTreeMap<String, String>,
     /// Taints that the servers tolerate. spec.tolerations by default.

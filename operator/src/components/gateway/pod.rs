@@ -72,7 +72,7 @@ fn template(gateway: &Gateway<'_>, files: &ConfigMap) -> Value {
         automount_service_account_token: Some(false),
         enable_service_links: Some(false),
         termination_grace_period_seconds: Some(GRACE_SECONDS),
-        security_context: Some(pod_security(&observed.pod_defaults)),
+        security_context: Some(pod_security(observed.pod_defaults)),
         image_pull_secrets: unless_empty(&references(observed.pull_secrets())),
         node_selector: unless_empty(&spec.node_selector),
         tolerations: unless_empty(&spec.tolerations),

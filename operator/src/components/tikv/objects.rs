@@ -68,9 +68,8 @@ impl Group {
         spec: &ManagedTikvSpec,
         view: Option<&PdView>,
     ) -> Result<[Self; 2], pod::InvalidConfig> {
-        let stores_spec = spec.stores.clone().unwrap_or_default();
-        let mut pds = Self::new(observed, Role::Pd, spec.pd.clone().unwrap_or_default());
-        let mut stores = Self::new(observed, Role::Store, stores_spec.servers);
+        let mut pds = Self::new(observed, Role::Pd, spec.pd.clone());
+        let mut stores = Self::new(observed, Role::Store, spec.stores.servers.clone());
         // Removing a store would need PD to move its replicas first.
         let known = view
             .iter()
@@ -78,7 +77,7 @@ impl Group {
             .filter(|store| store.state != StoreState::Leaving);
         let with_data = known.map(|store| store.name.as_str()).chain(volumes::bound_pods(observed));
         let with_data = with_data.filter_map(|pod| stores.ordinal(pod)).map(|ordinal| ordinal + 1);
-        stores.replicas = with_data.fold(stores_spec.replicas.unwrap_or(STORES_MIN), u32::max);
+        stores.replicas = with_data.fold(spec.stores.replicas.unwrap_or(STORES_MIN), u32::max);
         (pds.template, pds.template_hash) = pod::of_pd(observed, spec, &pds);
         (stores.template, stores.template_hash) = pod::of_store(observed, spec, &stores)?;
         Ok([pds, stores])

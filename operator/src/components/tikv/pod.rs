@@ -151,7 +151,7 @@ pub(super) fn of_store(
         ANNOTATION_CONFIG,
         "tikv.toml",
     ));
-    let own_config = spec.stores.as_ref().and_then(|stores| stores.config.as_deref());
+    let own_config = spec.stores.config.as_deref();
     Ok(finish(observed, spec, group, pod, Some(tikv_toml(own_config.unwrap_or_default())?)))
 }
 
