@@ -29,7 +29,9 @@ next upgrade, and for the operator's admission policy, which guards the lists wh
     {{- range $field, $value := $entry }}{{ printf "%s[%s].%s=%s\n" $.path $entry.name $field (toJson $value) }}{{ end }}
   {{- end }}
 {{- end }}
-{{- if hasKey $annotations "cairndb.io/chart-members" }}
+{{- if and (eq .key "members") (kindIs "invalid" .live) }}
+  {{- /* A missing list changes nothing. Merged into, it would become an empty one, which removes everybody. */}}
+{{- else if hasKey $annotations "cairndb.io/chart-members" }}
   {{- if or $isListed (has .path $earlier) }}
     {{- include "cairn-cluster.mergeMembers" (set (set . "values" $values) "earlier" $earlier) }}
   {{- end }}

@@ -73,6 +73,14 @@ impl BlockchainCluster {
         (self.spec.readmit.get(name) < history.changed_at.as_ref()).then_some(history)
     }
 
+    /// The Secret of a validator's last member key, if it has replaced one. Without it, it would get its first key.
+    pub(crate) fn secret_after_rotation(&self, name: &str) -> Option<SecretKeyRef> {
+        let history = self.member_history().iter().find(|history| history.name == name)?;
+        let place = history.key_places.last().filter(|_| !history.replaced_keys.is_empty())?;
+        let (name, key) = place.split_once('/')?;
+        Some(SecretKeyRef { name: name.into(), key: key.into() })
+    }
+
     /// The approval of the present generation. An annotation that exists decides, so another value withdraws an
     /// approval. For one that is missing, the status does.
     pub(crate) fn approval(&self) -> Option<Approval> {
@@ -105,6 +113,17 @@ mod tests {
     use serde_json::{Value, from_value, json};
 
     use super::*;
+
+    #[test]
+    fn a_validator_that_has_replaced_its_key_returns_with_the_last_one() {
+        let history = |name, replaced: &[&str]| json!({ "name": name, "memberKey": "k", "replacedKeys": replaced, "keyPlaces": ["second/member.key"] });
+        let status =
+            json!({ "memberHistory": [history("carol", &[]), history("dave", &["leaked"])] });
+        let cluster: BlockchainCluster =
+            from_value(json!({ "metadata": {}, "spec": {}, "status": status })).unwrap();
+        let secrets = ["carol", "dave"].map(|name| cluster.secret_after_rotation(name));
+        assert_eq!(json!(secrets), json!([null, { "name": "second", "key": "member.key" }]));
+    }
 
     #[test]
     fn an_approval_lasts_until_another_value_or_generation_ends_it() {

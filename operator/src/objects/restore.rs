@@ -27,7 +27,12 @@ pub(crate) fn restores_through<'a>(
     validator: &ValidatorSpec,
 ) -> Option<&'a str> {
     checked.restore.as_ref()?.from.claim_name.as_ref()?;
-    let first = checked.spec.validators.first()?;
+    // One whose Secret the spec does not name may have lost its key, and then gets no pod.
+    let validators = &checked.spec.validators;
+    let mut named = validators
+        .iter()
+        .filter(|validator| !checked.key_secrets.derived.contains_key(&validator.name));
+    let first = named.next().or_else(|| validators.first())?;
     (first.name != validator.name).then_some(&first.name)
 }
 

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::{key_secret, kubectl::Kubectl};
 use crate::{
     crd::{BlockchainCluster, SecretKeyRef, ValidatorSpec},
-    names::{ANNOTATION_KEY_SECRET, CONTAINER, LABEL_SECRET_OF},
+    names::{ANNOTATION_KEY_SECRET, CONTAINER},
     objects::member_key_path,
 };
 
@@ -20,12 +20,17 @@ struct ShownKey {
 pub(super) fn run(kubectl: &Kubectl, ledger: &str) -> Result<(), String> {
     let cluster = kubectl.ledger(ledger)?;
     let mut failures = Vec::new();
+    let mut secrets = Vec::new();
     for validator in &cluster.spec.validators {
         let name = &validator.name;
         if let Some(secret) = cluster.with_key_secret(validator).member_key_secret {
             println!("{name} has its member key in the Secret {} already", secret.name);
-        } else if let Err(why) = save(kubectl, &cluster, validator) {
-            failures.push(format!("the member key of {name} is not saved: {why}"));
+            secrets.push(secret.name);
+            continue;
+        }
+        match save(kubectl, &cluster, validator) {
+            Ok(secret) => secrets.push(secret),
+            Err(why) => failures.push(format!("the member key of {name} is not saved: {why}")),
         }
     }
     if !failures.is_empty() {
@@ -33,18 +38,19 @@ pub(super) fn run(kubectl: &Kubectl, ledger: &str) -> Result<(), String> {
     }
     println!(
         "Validators with a new Secret restart as in an update. Put `memberKeys: Secrets` into the manifest, and keep \
-         a copy outside the cluster:\n\n  kubectl get secrets --selector {LABEL_SECRET_OF}={} --output yaml",
-        cluster.cluster_name().name
+         a copy outside the cluster:\n\n  kubectl get secrets --namespace {} {} --output yaml",
+        cluster.cluster_name().namespace,
+        secrets.join(" ")
     );
     Ok(())
 }
 
-/// The claim is annotated last, because the operator then takes the Secret for the same key.
+/// Returns the name of the Secret. The claim is annotated last, because the operator then takes the Secret for the same key.
 fn save(
     kubectl: &Kubectl,
     cluster: &BlockchainCluster,
     validator: &ValidatorSpec,
-) -> Result<(), String> {
+) -> Result<String, String> {
     let ledger = cluster.cluster_name();
     let key = read_from_volume(kubectl, &ledger.pod(&validator.name), validator)?;
     let member = cluster.recorded_members().iter().find(|member| member.name == validator.name);
@@ -71,7 +77,7 @@ fn save(
     let annotation = format!("{ANNOTATION_KEY_SECRET}={secret}");
     kubectl.output(&["annotate", "persistentvolumeclaim", &claim, &annotation, "--overwrite"])?;
     println!("the member key of {} is in the Secret {secret} now", validator.name);
-    Ok(())
+    Ok(place.name)
 }
 
 fn read_from_volume(

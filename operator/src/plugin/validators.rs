@@ -43,7 +43,10 @@ pub(super) fn add(kubectl: &Kubectl, addition: &Addition) -> Result<(), String> 
         if position(cluster, &member.validator).is_ok() {
             return Err(format!("{} is in the list already", member.validator));
         }
-        let entry = json!({ "name": member.validator, "power": power.unwrap_or(1) });
+        let mut entry = json!({ "name": member.validator, "power": power.unwrap_or(1) });
+        if let Some(secret) = cluster.secret_after_rotation(&member.validator) {
+            entry["memberKeySecret"] = json!(secret);
+        }
         let mut patch = vec![json!({ "op": "add", "path": "/spec/validators/-", "value": entry })];
         patch.extend(readmit(cluster, &member.validator));
         Ok(patch)

@@ -34,8 +34,20 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {
     }
     let kept = power.total - lost.iter().map(|name| power.held_by(name)).sum::<u64>();
     let cause = format!("the member keys of {} would be lost with the volumes", lost.join(", "));
-    let remedy =
-        format!("run kubectl cairn members save-keys {}", input.cluster.cluster_name().name);
+    let ledger = input.cluster.cluster_name().name;
+    let has_secret = |name: &&str| {
+        let validator = input.effective_spec().validator(name);
+        validator.is_some_and(|validator| {
+            input.cluster.with_key_secret(validator).member_key_secret.is_some()
+        })
+    };
+    let remedy = if lost.iter().all(has_secret) {
+        format!(
+            "their Secrets count after an update, which kubectl cairn status {ledger} shows, and which may need approval"
+        )
+    } else {
+        format!("run kubectl cairn members save-keys {ledger}")
+    };
     Some(if power.is_quorum(kept) {
         let step = format!("kubectl cairn recover --without {}", lost.join(","));
         let message = format!("{cause}, so a restore would wait for {step}: {remedy}");

@@ -164,6 +164,17 @@ fn no_key_is_made_for_a_validator_that_a_chain_may_know() {
 }
 
 #[test]
+fn a_validator_without_its_key_holds_up_no_restore_from_a_claim() {
+    let mut validators =
+        FOUR.map(|name| json!({ "name": name, "memberKeySecret": { "name": name, "key": "k" } }));
+    validators[0] = json!({ "name": "alice" });
+    let restore = json!({ "restore": { "from": { "claimName": "backups" } } });
+    let simulation =
+        with(json!({ "validators": validators, "memberKeys": "Secrets", "bootstrap": restore }));
+    assert_eq!([place(&simulation, "alice"), place(&simulation, "bob")], ["nothing", "bob"]);
+}
+
+#[test]
 fn a_shard_is_restored_with_the_secrets_that_all_shards_had() {
     let restore = json!({ "restore": { "from": { "url": "s3://backups/demo" } } });
     let mut simulation = with(json!({ "memberKeys": "Secrets", "bootstrap": restore }));

@@ -67,7 +67,8 @@ fn a_secret_that_no_pod_has_yet_ends_no_warning() {
     simulation.cluster.metadata.annotations =
         Some([(ANNOTATION_APPROVE.into(), generation)].into());
     restarts(&mut simulation);
-    says(&simulation, "Restorable", "False MemberKeysOnVolumes");
+    let line = says(&simulation, "Restorable", "False MemberKeysOnVolumes");
+    assert!(line.contains("their Secrets count after an update"), "{line}");
     for name in FOUR {
         simulation.pods.remove(name);
         restarts(&mut simulation);

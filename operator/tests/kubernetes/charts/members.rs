@@ -105,6 +105,11 @@ fn an_upgrade_keeps_the_other_organisations() {
     let forgetful = ["upgrade", "demo", &chart, "-n", ledger.0, &listing(&["alice"])];
     let refusal = installed().helm(&forgetful).unwrap_err();
     assert!(refusal.contains("pass the same values files"), "{refusal}");
+
+    // An empty list would remove them all.
+    ledger.patch(r#"[{"op": "remove", "path": "/spec/federation/members"}]"#);
+    ledger.upgrade(UNRELATED).unwrap();
+    assert_eq!(ledger.spec()["federation"]["members"].as_array().unwrap().len(), 2);
 }
 
 #[test]

@@ -105,6 +105,27 @@ fn the_notes_keep_the_volumes_of_dev_without_changing_their_size() {
 }
 
 #[test]
+fn forgotten_values_neither_give_up_retain_nor_leave_tikv() {
+    let chart = folder("cairn-cluster");
+    let leave = "--set=spec.order.type=Raft,spec.store.type=Embedded";
+    for (namespace, values, words, on_purpose) in [
+        (
+            "forgot-retain",
+            "--set=preset=production",
+            "retains its volumes",
+            "--set=spec.storage.retention.whenDeleted=Delete",
+        ),
+        ("forgot-tikv", "--set=tikv.enabled=true", "out of TiKV", leave),
+    ] {
+        let release = Release(namespace);
+        release.apply(&chart, values).unwrap();
+        let refusal = release.apply(&chart, "--set=spec.retention.age=30d").unwrap_err();
+        assert!(refusal.contains(words), "{refusal}");
+        release.apply(&chart, on_purpose).unwrap();
+    }
+}
+
+#[test]
 fn a_released_ledger_keeps_its_spec_and_saves_the_keys_of_new_validators() {
     let release = Release("released-ledger");
     let chart = folder("cairn-cluster");

@@ -45,7 +45,8 @@ fn keys_are_copied_into_secrets_and_no_secret_is_replaced() {
 
     put_on_volume("c", 13);
     get(&["delete", "secret", "saved-d-member-key"]);
-    ledger.plugin("members save-keys saved", "").unwrap();
+    let (said, _) = ledger.plugin("members save-keys saved", "").unwrap();
+    assert!(said.contains("saved-c-member-key saved-d-member-key --output yaml"), "{said}");
     assert_eq!(remembered().split(' ').count(), 4);
     let template = r#"--output=go-template={{range .items}}{{index .data "member.key" | base64decode}}|{{end}}"#;
     let files = get(&["get", "secrets", "--selector=cairndb.io/secret-of=saved", template]);

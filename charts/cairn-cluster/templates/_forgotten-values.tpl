@@ -1,0 +1,15 @@
+{{/*
+An upgrade that sets a value and lacks --reuse-values returns to the preset dev. Fails if that would put the data of a
+running ledger at stake. The arguments are (spec, presentSpec, root).
+*/}}
+{{- define "cairn-cluster.checkForgottenValues" -}}
+{{- $values := .root.Values.spec }}
+{{- $again := "pass the same values again, or --reuse-values" }}
+{{- $retains := eq (dig "storage" "retention" "whenDeleted" "" .presentSpec) "Retain" }}
+{{- $deletes := eq (dig "storage" "retention" "whenDeleted" "" .spec) "Delete" }}
+{{- if and .presentSpec.tikv (not .spec.tikv) (not ($values.order).type) (not ($values.store).type) }}
+  {{- fail (printf "this upgrade would move the ledger out of TiKV: %s. To leave TiKV, set spec.order.type=Raft and spec.store.type=Embedded" $again) }}
+{{- else if and $retains $deletes (not (($values.storage).retention).whenDeleted) }}
+  {{- fail (printf "the ledger retains its volumes, and the preset %s would delete them with it: %s, or set spec.storage.retention.whenDeleted" .root.Values.preset $again) }}
+{{- end }}
+{{- end }}
