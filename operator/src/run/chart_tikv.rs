@@ -1,10 +1,10 @@
 //! Carries out what [`crate::components::chart_tikv`] plans. It needs only the permissions and the CRD of released
 //! charts, because a rollback may have brought those back.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use kube::{Api, Client, ResourceExt, api::ListParams};
-use tracing::{info, warn};
+use tracing::info;
 
 use super::{Settings, namespaces::NamespaceChanges, writer::Writer};
 use crate::{
@@ -27,23 +27,12 @@ pub(super) async fn run(client: Client, metrics: Arc<Metrics>, settings: Setting
         ),
         (kinds::STATEFUL_SET.api_resource(), Some(SELECTOR.to_owned())),
     ];
-    let mut changes = NamespaceChanges::watch(&client, &settings, &watched).await;
-    let mut in_use = BTreeSet::new();
-    loop {
-        for namespace in changes.due(in_use.clone()).await {
-            let has_tikv = pass(&Writer { client: &client, namespace: &namespace }).await;
-            let is_due_again = has_tikv.unwrap_or_else(|error| {
-                warn!(namespace, %error, "the pass over the TiKV of a chart failed");
-                metrics.errors.with_label_values(&["trouble"]).inc();
-                true
-            });
-            if is_due_again {
-                in_use.insert(namespace);
-            } else {
-                in_use.remove(&namespace);
-            }
-        }
-    }
+    let changes = NamespaceChanges::watch(&client, &settings, &watched).await;
+    let client = &client;
+    let run_pass = move |namespace: String| async move {
+        pass(&Writer { client, namespace: &namespace }).await
+    };
+    changes.run(&metrics, "the TiKV of a chart", run_pass).await;
 }
 
 /// Returns whether the namespace has a TiKV of a chart.

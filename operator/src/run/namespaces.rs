@@ -17,6 +17,7 @@ use tokio::time::{Interval, MissedTickBehavior};
 use tracing::warn;
 
 use super::Settings;
+use crate::metrics::Metrics;
 
 /// How often the API server is asked whether it serves a kind.
 const CRD_INTERVAL: Duration = Duration::from_secs(15);
@@ -51,6 +52,33 @@ impl NamespaceChanges {
         let mut ticks = tokio::time::interval(settings.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Self { changes, ticks }
+    }
+
+    /// Runs `pass` over each namespace that is due, until it is dropped. A namespace is due again at each interval
+    /// while its pass fails or returns true. `subject` is for the log.
+    pub(super) async fn run<Pass>(
+        mut self,
+        metrics: &Metrics,
+        subject: &str,
+        pass: impl Fn(String) -> Pass,
+    ) where
+        Pass: Future<Output = Result<bool, kube::Error>>,
+    {
+        let mut in_use = BTreeSet::new();
+        loop {
+            for namespace in self.due(in_use.clone()).await {
+                let is_due_again = pass(namespace.clone()).await.unwrap_or_else(|error| {
+                    warn!(namespace, subject, %error, "the pass over a namespace failed");
+                    metrics.errors.with_label_values(&["trouble"]).inc();
+                    true
+                });
+                if is_due_again {
+                    in_use.insert(namespace);
+                } else {
+                    in_use.remove(&namespace);
+                }
+            }
+        }
     }
 
     /// Waits for the namespaces that have changed. At each interval it returns those that are `in_use`.

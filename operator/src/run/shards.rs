@@ -2,7 +2,7 @@
 //! [`crate::shards`] plans. The controller of clusters runs the shards.
 //! Patches are built with `json!`, because they are not whole objects.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{
@@ -11,7 +11,7 @@ use kube::{
     core::ApiResource,
 };
 use serde_json::{Value, json};
-use tracing::{info, warn};
+use tracing::info;
 
 use super::{
     Settings,
@@ -39,24 +39,13 @@ pub(super) async fn run(client: Client, metrics: Arc<Metrics>, settings: Setting
         (ApiResource::erase::<BlockchainCluster>(&()), label()),
         (ApiResource::erase::<ConfigMap>(&()), label()),
     ];
-    let mut changes = NamespaceChanges::watch(&client, &settings, &kinds).await;
+    let changes = NamespaceChanges::watch(&client, &settings, &kinds).await;
     let events = EventPublisher::new(client.clone(), &settings.identity);
-    let mut in_use = BTreeSet::new();
-    loop {
-        for namespace in changes.due(in_use.clone()).await {
-            let pass = ShardPass { client: &client, events: &events, namespace: &namespace };
-            let is_due_again = pass.run().await.unwrap_or_else(|error| {
-                warn!(namespace, %error, "the pass over shards failed");
-                metrics.errors.with_label_values(&["trouble"]).inc();
-                true
-            });
-            if is_due_again {
-                in_use.insert(namespace);
-            } else {
-                in_use.remove(&namespace);
-            }
-        }
-    }
+    let (client, events) = (&client, &events);
+    let pass = move |namespace: String| async move {
+        ShardPass { client, events, namespace: &namespace }.run().await
+    };
+    changes.run(&metrics, "shards", pass).await;
 }
 
 struct ShardPass<'a> {
