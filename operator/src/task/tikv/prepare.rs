@@ -96,9 +96,8 @@ impl Member<'_> {
         if files::exists(&self.data.join("member"))? {
             fs::remove_dir_all(self.data.join("member"))?;
         }
-        let urls: Vec<_> =
-            self.other_endpoints().iter().map(|endpoint| format!("https://{endpoint}")).collect();
-        Ok(format!("join = {}\n", json!(urls.join(","))))
+        // PD checks this value as one URL, and recent versions of Go refuse a list. A join needs both others anyway.
+        Ok(format!("join = {}\n", json!(format!("https://{}", self.other_endpoints()[0]))))
     }
 
     /// PD creates its folder before it has reached the others, and its log afterwards.
