@@ -219,7 +219,15 @@ pub(crate) fn pod_fault(pod: &Pod) -> Option<Explanation> {
         container.state.as_ref().is_some_and(|state| state.running.is_some())
     };
     let mut waiting = containers.filter(|container| !(container.ready && is_running(container)));
-    let Some(mut fault) = waiting.find_map(container_fault) else {
+    // PD exits with code 0 when it rejects its configuration.
+    let ends_again = |container: &ContainerStatus| {
+        let reason = container.state.as_ref()?.waiting.as_ref()?.reason.as_deref()?;
+        let message = format!("its container {} ends again and again: see its log", container.name);
+        (reason == "CrashLoopBackOff").then(|| Explanation::new(Reason::Crashed, message))
+    };
+    let Some(mut fault) =
+        waiting.find_map(|container| container_fault(container).or_else(|| ends_again(container)))
+    else {
         return Health { pod: Some(pod), answer: None, refusal: None }.scheduling_fault();
     };
     if !matches!(
@@ -254,7 +262,7 @@ pub fn blocks_behind(observed: &Observed, report: &NodeReport) -> u64 {
 }
 
 /// Why a container cannot be created, or why it has exited with an error.
-pub(crate) fn container_fault(container: &ContainerStatus) -> Option<Explanation> {
+fn container_fault(container: &ContainerStatus) -> Option<Explanation> {
     let state = container.state.as_ref();
     if let Some(waiting) = state.and_then(|state| state.waiting.as_ref())
         && let Some(reason) = waiting.reason.as_deref().and_then(translate_waiting_reason)
@@ -378,6 +386,17 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_server_that_exits_with_code_0_again_and_again_has_crashed() {
+        let container = json!({
+            "name": "pd", "image": "", "imageID": "", "ready": false, "restartCount": 3,
+            "state": { "waiting": { "reason": "CrashLoopBackOff" } }, "lastState": { "terminated": { "exitCode": 0 } },
+        });
+        let pod = serde_json::from_value(json!({ "status": { "containerStatuses": [container] } }))
+            .unwrap();
+        assert_eq!(pod_fault(&pod).map(|fault| fault.reason), Some(Reason::Crashed));
+    }
 
     #[test]
     fn the_reason_names_a_node_that_kubernetes_lost_contact_with() {

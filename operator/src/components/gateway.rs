@@ -25,7 +25,7 @@ use crate::{
     crd::{
         BlockchainCluster, BlockchainClusterSpec, ComponentState, GatewayStatus, LedgerGatewaySpec,
     },
-    health::container_fault,
+    health::pod_fault,
     manifest::{KindNames, is_being_deleted},
     names::{ClusterName, FIELD_MANAGER, LABEL_SHARDED_LEDGER, PORT_GATEWAY},
     objects::parts::{StringMap, string_map},
@@ -174,17 +174,8 @@ impl<'a> Gateway<'a> {
         let objects = self.observed.objects_of(Component::Gateway);
         let pods =
             objects.filter(|live| live["kind"] == kinds::POD.kind && !is_being_deleted(live));
-        pods.filter_map(|live| Pod::deserialize(live).ok()).find_map(|pod| {
-            let status = pod.status.as_ref()?;
-            let mut conditions = status.conditions.iter().flatten();
-            let unschedulable =
-                conditions.find(|condition| condition.reason.as_deref() == Some("Unschedulable"));
-            let containers = status.container_statuses.iter().flatten();
-            let fault = containers.filter(|container| !container.ready).find_map(container_fault);
-            let message =
-                fault.map(|fault| fault.message).or_else(|| unschedulable?.message.clone())?;
-            Some(format!("{}: {message}", pod.name_any()))
-        })
+        pods.filter_map(|live| Pod::deserialize(live).ok())
+            .find_map(|pod| Some(format!("{}: {}", pod.name_any(), pod_fault(&pod)?.message)))
     }
 
     fn replicas(&self) -> u8 {

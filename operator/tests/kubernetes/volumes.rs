@@ -21,7 +21,10 @@ fn disposable(environment: &Environment) -> Value {
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
         "metadata": { "name": "fixed" }, "provisioner": "test.cairndb.io/none",
     });
-    environment.servers.kubectl_with(&["apply", "-f", "-"], &class.to_string()).unwrap();
+    environment
+        .servers
+        .kubectl_with(&["apply", "--server-side", "-f", "-"], &class.to_string())
+        .unwrap();
     json!({
         "validators": [{ "name": "solo" }],
         "storage": {
