@@ -141,7 +141,7 @@ impl Watches {
     /// Warns if the installed CRD is of another version, or was removed. The API server may drop the fields of a spec
     /// that an older CRD lacks, and it deletes all clusters when the CRD is removed. For a CRD of another version, the
     /// schema of the status is kept for `fit_to_installed_crd`.
-    async fn compare_crd(&self) {
+    pub(crate) async fn compare_crd(&self) {
         let resource = ApiResource::from_gvk_with_plural(
             &GroupVersionKind::gvk("apiextensions.k8s.io", "v1", "CustomResourceDefinition"),
             "customresourcedefinitions",
