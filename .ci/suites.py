@@ -32,6 +32,7 @@ LONG_SCENARIOS = {
     "previous-release": 40,
     "protocol": 25,
     "release": 15,
+    "rollback": 45,
     "successors": 20,
 }
 
@@ -118,7 +119,7 @@ def plan(names: Sequence[str], commits: Commits, seed: str) -> list[Suite]:
 
     turns.shuffle(ranked)
     ranked.sort(key=lambda it: it[0], reverse=True)
-    return [scenarios(["tikv"], 9), *(suite for _, suite in ranked)]
+    return [scenarios(["tikv"], 15), *(suite for _, suite in ranked)]
 
 
 def schedule(

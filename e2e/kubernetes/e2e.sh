@@ -69,20 +69,22 @@ is_chosen() { # SCENARIO
   return 1
 }
 
-# The images and charts of the previous release. Returns 75 if the clone lacks it.
-prepare_previous_release() {
-  local commit=${PREVIOUS:-cb39863f} chart=$work/charts/cairn-operator/Chart.yaml tag name program
+# The images and charts of a commit, which CAIRN_NAME_CHARTS and CAIRN_NAME_TAG then name. Returns 75 if the clone
+# lacks it.
+prepare_commit() { # NAME COMMIT [FOLDER-OF-PROGRAMS]
+  local commit=$2 programs=${3:-} chart=$work/$1/charts/cairn-operator/Chart.yaml tag name program
   git cat-file -e "$commit^{commit}" 2>/dev/null || return 75
-  git archive "$commit" charts | tar -x -C "$work" || return
+  mkdir "$work/$1"
+  git archive "$commit" charts | tar -x -C "$work/$1" || return
   # A version does not identify a release, because three are 0.1.0. So the tag also names the commit.
   tag=$(sed -n 's/^appVersion: //p' "$chart")-$commit
-  sed -i "s/^appVersion: .*/appVersion: $tag/" "$chart"
+  sed -i "s/^appVersion: .*/appVersion: $tag/" "$chart" "$work/$1/charts/cairn-cluster/Chart.yaml"
   for name in cairn cairn-operator; do
-    program=${PREVIOUS_PROGRAMS:+$PREVIOUS_PROGRAMS/$name}
+    program=${programs:+$programs/$name}
     [ -n "$program" ] || program=$(e2e/servers/released.sh "$commit" $name) || return
-    "$scripts/image.py" --at /usr/local/bin/$name "ghcr.io/cairndb/$name:$tag" "$work/$name-previous.tar" "$program" || return
+    "$scripts/image.py" --at /usr/local/bin/$name "ghcr.io/cairndb/$name:$tag" "$work/$name-$commit.tar" "$program" || return
   done
-  export CAIRN_PREVIOUS_CHARTS=$work/charts CAIRN_PREVIOUS_TAG=$tag
+  export "CAIRN_$1_CHARTS=$work/$1/charts" "CAIRN_$1_TAG=$tag"
 }
 
 on_second() { CAIRN_CLUSTER_DIR=$second CAIRN_CLUSTER_NETWORK=$second_network NODES=1 "$@"; }
@@ -117,7 +119,7 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     [ "$image" != cairn ] || "$scripts/variant.py" "$images/$image.tar" "$tag-broken" "$work/$image-broken.tar" CAIRN_ORDER=none
   done
   if [ "$cluster" = own ]; then
-    if is_chosen tikv || is_chosen prometheus || is_chosen release; then "$scripts/install.sh" servers; fi
+    if is_chosen tikv || is_chosen prometheus || is_chosen release || is_chosen rollback; then "$scripts/install.sh" servers; fi
     if is_chosen backup || is_chosen pruning; then
       # On a line of its own, so that the script ends if it fails.
       s3=$(e2e/suites/backup/server.sh)
@@ -140,7 +142,11 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
     else
       [ $? = 75 ] || exit 1
     fi
-    if is_chosen previous-release; then prepare_previous_release || [ $? = 75 ] || exit 1; fi
+    if is_chosen previous-release; then
+      prepare_commit PREVIOUS "${PREVIOUS:-cb39863f}" "${PREVIOUS_PROGRAMS:-}" || [ $? = 75 ] || exit 1
+    fi
+    # Its charts ran TiKV and the gateway themselves.
+    if is_chosen rollback; then prepare_commit EARLIER 23286790 || [ $? = 75 ] || exit 1; fi
   fi
   "$scripts/install.sh" load "$work"/*.tar
 }

@@ -8,7 +8,7 @@
 #   install.sh servers       builds and imports the images of PD, TiKV's stand-in and Prometheus
 #   install.sh down          removes the cluster; from an existing cluster, removes only what was installed
 #
-# BACKEND=tikv             the federation keeps log and state in a TiKV of its own, and a Prometheus scrapes it
+# BACKEND=tikv             applies examples/system.yaml instead, with TiKV and a gateway, and adds a Prometheus
 # CLUSTER=existing         uses the cluster of the current kubeconfig, instead of starting one (cluster.sh)
 # REGISTRY=registry.example/you   pushes images there, for an existing cluster on which they cannot be imported
 # NODES=5                  the number of nodes of a cluster that is started, instead of three
@@ -21,7 +21,6 @@ scripts=e2e/kubernetes
 whose=${CLUSTER:-own}
 where=${CLUSTER:+ CLUSTER=$CLUSTER} # for the commands in hints
 backend=${BACKEND:-embedded}
-federation=examples/federation-of-four.yaml
 archives=${CARGO_TARGET_DIR:-target}/images
 repository=${REGISTRY:-ghcr.io/cairndb}
 begun=$(date +%s)
@@ -33,7 +32,11 @@ die() {
   exit 1
 }
 case $whose in own | existing) ;; *) die "CLUSTER=$whose: must be own or existing" ;; esac
-case $backend in embedded | tikv) ;; *) die "BACKEND=$backend: must be embedded or tikv" ;; esac
+case $backend in
+  embedded) ledger=bikes manifest=examples/federation-of-four.yaml ;;
+  tikv) ledger=demo manifest=examples/system.yaml ;;
+  *) die "BACKEND=$backend: must be embedded or tikv" ;;
+esac
 
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 # Prints a field of the first image in an archive: its name, or its digest.
@@ -133,13 +136,12 @@ give_servers() {
 }
 
 charts() {
-  local there dashboards=()
-  if [ "$backend" = tikv ]; then dashboards=(--set dashboards.enabled=true); fi
+  local there
   step "installing the charts cairn-crds and cairn-operator"
   there=$(kubectl --namespace cairn-system get deployment cairn-operator --ignore-not-found --output name 2>/dev/null || true)
   helm upgrade --install cairn-crds charts/cairn-crds >/dev/null
   # `helm upgrade` does not update a chart's crds/ folder; cairn-crds has the CRDs among its templates.
-  helm upgrade --install cairn-operator charts/cairn-operator --namespace cairn-system --create-namespace "${dashboards[@]}" \
+  helm upgrade --install cairn-operator charts/cairn-operator --namespace cairn-system --create-namespace \
     --set "image.repository=$repository/cairn-operator" --set "image.tag=$(tag_of cairn-operator)" \
     --set "validatorImage.repository=$repository/cairn" --set "validatorImage.tag=$(tag_of cairn)" >/dev/null
   # On an existing cluster the tag stays the same when the image changes, so the pods must be restarted.
@@ -150,52 +152,45 @@ charts() {
   }
 }
 
-ready() { kubectl get bcc bikes --output 'jsonpath={range .status.conditions[?(@.type=="Ready")]}{.status} {.reason}: {.message}{end}' 2>/dev/null; }
+ready() { kubectl get bcc "$ledger" --output 'jsonpath={range .status.conditions[?(@.type=="Ready")]}{.status} {.reason}: {.message}{end}' 2>/dev/null; }
 
-# The chart and the example describe different ledgers of one name.
-require_same_backend() {
-  local store
-  store=$(kubectl get bcc bikes --output 'jsonpath={.spec.store.type}' 2>/dev/null) || return 0
-  [ "${store,,}" = "$backend" ] ||
-    die "the federation bikes has the store $store: use BACKEND=${store,,}, or remove it with \`make cluster-down$where\`"
+prometheus_manifest() {
+  helm template demo charts/cairn-cluster --kube-version 1.33.0 --set prometheus.enabled=true --show-only templates/prometheus.yaml
 }
 
-install_federation_on_tikv() {
-  local values=preset=tikv-small,tikv.enabled=true,prometheus.enabled=true
+apply_prometheus() {
   [ "$whose" = existing ] || give_servers
-  step "creating PD, stores, Prometheus and a federation of four: helm install bikes charts/cairn-cluster --set $values"
-  [ "$whose" = existing ] || values+=",spec.image.repository=$repository/cairn,spec.image.tag=$(tag_of cairn)"
-  [[ ${CAIRN_CLUSTER_NETWORK:-} != *:* ]] || values+=",tikv.listenAddress=[::]"
-  helm upgrade --install bikes charts/cairn-cluster --reset-then-reuse-values --set "$values" >/dev/null
-  kubectl rollout status deployment/bikes-prometheus --timeout=180s >/dev/null ||
-    die "Prometheus does not start: kubectl describe pods bikes-prometheus"
+  step "creating a Prometheus"
+  prometheus_manifest | kubectl apply -f - >/dev/null
+  kubectl rollout status deployment/demo-prometheus --timeout=180s >/dev/null ||
+    die "Prometheus does not start: kubectl describe pods demo-prometheus"
 }
 
 apply_federation() {
   local there
-  step "creating a federation of four: kubectl apply -f $federation"
-  there=$(kubectl get bcc bikes --ignore-not-found --output name)
-  kubectl apply -f $federation
+  step "creating a federation of four: kubectl apply -f $manifest"
+  there=$(kubectl get bcc "$ledger" --ignore-not-found --output name)
+  kubectl apply -f "$manifest"
   # An existing federation keeps its image until its spec is changed.
   if [ "$whose" = own ] && [ -n "$there" ]; then
-    kubectl patch bcc bikes --type=merge \
+    kubectl patch bcc "$ledger" --type=merge \
       --patch "{\"spec\": {\"image\": {\"repository\": \"$repository/cairn\", \"tag\": \"$(tag_of cairn)\"}}}"
   fi
 }
 
 await_federation() {
-  local now before='' generation limit=$((SECONDS + 300))
-  generation=$(kubectl get bcc bikes --output 'jsonpath={.metadata.generation}')
+  local now before='' generation limit=$((SECONDS + 600))
+  generation=$(kubectl get bcc "$ledger" --output 'jsonpath={.metadata.generation}')
   while :; do
     now=$(ready || true)
     if [ "$now" != "$before" ]; then say "$now"; fi
     before=$now
     case $now in
-      True*) [ "$(kubectl get bcc bikes --output 'jsonpath={.status.observedGeneration}')" != "$generation" ] || return 0 ;;
+      True*) [ "$(kubectl get bcc "$ledger" --output 'jsonpath={.status.observedGeneration}')" != "$generation" ] || return 0 ;;
     esac
     [ $SECONDS -lt $limit ] || {
       kubectl get bcc,pods
-      die "the federation is not Ready after 5 minutes: kubectl describe bcc bikes"
+      die "the federation is not Ready after 10 minutes: kubectl describe bcc $ledger"
     }
     sleep 0.5
   done
@@ -210,12 +205,12 @@ how_to_use() {
   echo
   if [ "$whose" = own ]; then
     end="removes the cluster"
-    hint "eval \"\$($scripts/cluster.sh env)\"" "sets up kubectl and helm in your shell"
-    hint "curl http://$(kubectl get service bikes-api --output 'jsonpath={.spec.clusterIP}'):9984/api/v2/status" "sends a request to the federation's Service"
+    hint "eval \"\$($scripts/cluster.sh env)\"" "sets up kubectl, helm and cairn in your shell"
+    hint "curl http://$(kubectl get service "$ledger-api" --output 'jsonpath={.spec.clusterIP}'):9984/api/v2/status" "sends a request to the federation's Service"
   fi
-  hint "kubectl port-forward service/bikes-api 9984" "forwards http://127.0.0.1:9984 to it"
-  hint "kubectl exec bikes-alice-0 -- cairn status" "shows the status of one validator"
-  hint "kubectl describe bcc bikes" "shows the federation's conditions and events"
+  hint "kubectl port-forward service/$ledger-api 9984" "forwards http://127.0.0.1:9984 to it"
+  hint "kubectl exec $ledger-alice-0 -- cairn status" "shows the status of one validator"
+  hint "kubectl describe bcc $ledger" "shows the federation's conditions and events"
   hint "$again$where$images" "run again, updates what you changed"
   hint "make e2e$where$images" "runs the end-to-end scenarios on it"
   hint "make cluster-down$where" "$end"
@@ -229,11 +224,9 @@ remove() {
     echo "the cluster is removed"
     return
   fi
-  if helm status bikes >/dev/null 2>&1; then
-    helm uninstall bikes
-    echo "the volumes and member keys of bikes are kept; docs/tutorials/kubernetes.md says how to remove them"
-  fi
-  kubectl delete -f $federation --ignore-not-found
+  kubectl delete -f examples/federation-of-four.yaml -f examples/system.yaml --ignore-not-found
+  prometheus_manifest | kubectl delete -f - --ignore-not-found
+  echo "volumes and Secrets are kept; docs/tutorials/kubernetes.md says how to remove them"
   helm uninstall cairn-operator --namespace cairn-system --ignore-not-found
   helm uninstall cairn-crds --ignore-not-found
   kubectl delete namespace cairn-system --ignore-not-found
@@ -243,8 +236,10 @@ remove() {
 use_cluster() { case $whose in own) own_cluster ;; existing) existing_cluster ;; esac }
 
 install_operator() {
+  local programs=
+  [ "$whose" = existing ] || programs=$("$scripts/cluster.sh" where)/programs
   step "the images: make images PROFILE=${PROFILE:-release}"
-  make --no-print-directory images PROFILE="${PROFILE:-release}" REGISTRY="$repository"
+  make --no-print-directory images PROFILE="${PROFILE:-release}" REGISTRY="$repository" PROGRAMS="$programs"
   give_images
   charts
 }
@@ -252,9 +247,9 @@ install_operator() {
 case ${1:-} in
   up)
     use_cluster
-    require_same_backend
     install_operator
-    case $backend in embedded) apply_federation ;; tikv) install_federation_on_tikv ;; esac
+    [ "$backend" = embedded ] || apply_prometheus
+    apply_federation
     await_federation
     how_to_use
     ;;

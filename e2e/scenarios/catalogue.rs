@@ -24,6 +24,7 @@ mod protocol;
 mod pruning;
 mod recovery;
 mod release;
+mod rollback;
 mod service;
 mod shards;
 mod successors;
@@ -141,7 +142,7 @@ pub(crate) const ALL: &[Definition] = &[
     },
     Definition {
         name: "tikv",
-        title: "the guide to TiKV, with a gateway, up to its loss and a restore; each PD is stopped, and the leading store is killed",
+        title: "README's manifest pays while its TiKV fails, gets a new PD, certificates and larger volumes, and restarts; the namespace is deleted, and restored",
         alone: true,
         run: tikv::run,
     },
@@ -222,6 +223,12 @@ pub(crate) const ALL: &[Definition] = &[
         title: "the charts, the operator and a ledger of the previous release are upgraded by the guide, while clients write",
         alone: true,
         run: previous_release::run,
+    },
+    Definition {
+        name: "rollback",
+        title: "a ledger with the TiKV and gateway of earlier charts is upgraded, rolled back to them, and to a revision without TiKV, while it pays",
+        alone: true,
+        run: rollback::run,
     },
     Definition {
         name: "release",

@@ -80,6 +80,11 @@ impl Guide {
         Ok(())
     }
 
+    /// Moves the commands of a section behind all others.
+    pub(crate) fn postpone(&mut self, section: &str) {
+        self.steps.make_contiguous().sort_by_key(|step| step.section == section);
+    }
+
     /// Runs the commands of a section, which must be the next one that has any.
     pub(crate) fn follow(&mut self, scenario: &Scenario, section: &str) -> anyhow::Result<()> {
         let next = self.steps.front().map(|step| step.section.as_str());
@@ -126,11 +131,13 @@ impl Guide {
         Ok(output)
     }
 
-    /// Runs a command with the shell variables that the earlier ones have set.
+    /// Runs a command with the shell variables and in the directory that the earlier ones have set.
     pub(crate) fn shell(&self, command: &str) -> anyhow::Result<String> {
-        let script = format!("set -aeuo pipefail; . ./variables\n{command}\nexport -p >variables");
+        let script =
+            format!("set -aeuo pipefail; . \"$0\"; cd \"$PWD\"\n{command}\nexport -p >\"$0\"");
         let mut bash = Command::new("bash");
-        bash.args(["-c", &script]).current_dir(&self.folder).env("PATH", search_path()?);
+        bash.args(["-c", &script]).arg(self.folder.join("variables")).current_dir(&self.folder);
+        bash.env("PATH", search_path()?).env("TMPDIR", &self.folder);
         run_program(bash.env("KUBECONFIG", self.folder.join("kubeconfig")), None)
     }
 }

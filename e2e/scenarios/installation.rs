@@ -1,6 +1,6 @@
 //! The installation of the CRDs and the operator, which some scenarios replace for a while.
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
 use crate::{
@@ -34,8 +34,6 @@ impl<'a> Charts<'a> {
         let get = ["get", "values", "cairn-operator", "--output", "json"];
         let values: Value = serde_json::from_str(&cluster.helm(&[&get[..], &SYSTEM].concat())?)?;
         let values = values.as_object().into_iter().flatten();
-        // The scenario `tikv` turns the dashboards on, which the earlier chart does not have.
-        let values = values.filter(|(name, _)| *name != "dashboards");
         let values = values.map(|(name, value)| format!("--set-json={name}={value}")).collect();
         Ok(Self { cluster, values })
     }
@@ -105,6 +103,17 @@ pub(crate) fn works(
     }
     federation.wait_for(scenario, "Ready", "True")?;
     rollout.nobody_restarted(scenario, federation)
+}
+
+/// Waits until every pod of the operator has the image with this tag.
+pub(crate) fn operator_runs(scenario: &Scenario, tag: &str) -> anyhow::Result<()> {
+    let get = ["get", "pods", "--output=jsonpath={.items[*].spec.containers[0].image}"];
+    let image = format!("ghcr.io/cairndb/cairn-operator:{tag}");
+    scenario.until(&format!("both replicas of the operator run {tag}"), || {
+        let images = scenario.cluster.kubectl(&[&get[..], &SYSTEM].concat(), None)?;
+        ensure!(images == format!("{image} {image}"), "they run {images}");
+        Ok(())
+    })
 }
 
 /// The hash of the installed CRD's schema, from its annotation.

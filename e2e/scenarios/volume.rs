@@ -22,33 +22,34 @@ impl Federation {
         Ok(grow)
     }
 
-    /// Keeps a validator's volume when its claim is deleted.
-    pub(crate) fn keep_volume(
-        &self,
-        scenario: &Scenario,
-        validator: &str,
-    ) -> anyhow::Result<RetainedVolume> {
-        let claim = scenario.object("pvc", &self.claim(validator))?;
+    /// Deletes the claim of a validator without a pod, and waits until it is gone.
+    pub(crate) fn drop_claim(&self, scenario: &Scenario, validator: &str) -> anyhow::Result<()> {
+        scenario.kubectl(&["delete", "pvc", &self.claim(validator)]).map(drop)
+    }
+}
+
+impl Scenario<'_> {
+    /// Keeps a volume when its claim is deleted.
+    pub(crate) fn keep_volume(&self, claim: &str) -> anyhow::Result<RetainedVolume> {
+        let claim = self.object("pvc", claim)?;
         let kept = RetainedVolume(text(&claim["spec"]["volumeName"])?);
-        kept.reclaim(scenario, "Retain")?;
+        kept.reclaim(self, "Retain")?;
         Ok(kept)
     }
 
-    /// Creates a claim for a validator on this volume, with these labels, and waits until it is
+    /// Creates a claim on this volume, with these labels, and waits until it is
     /// bound. From then on the volume is deleted together with the claim.
     pub(crate) fn claim_volume(
         &self,
-        scenario: &Scenario,
-        validator: &str,
+        name: &str,
         kept: &RetainedVolume,
         labels: &Value,
     ) -> anyhow::Result<()> {
-        let volume = scenario.object("pv", &kept.0)?;
-        let name = self.claim(validator);
+        let volume = self.object("pv", &kept.0)?;
         // Without a reference, a new claim of any namespace could take the volume.
         let reference = json!({ "name": name, "uid": null, "resourceVersion": null });
         let reserve = json!({ "spec": { "claimRef": reference } }).to_string();
-        scenario.kubectl(&["patch", "pv", &kept.0, "--type=merge", "--patch", &reserve])?;
+        self.kubectl(&["patch", "pv", &kept.0, "--type=merge", "--patch", &reserve])?;
         let claim = json!({
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",
@@ -60,18 +61,13 @@ impl Federation {
                 "resources": { "requests": { "storage": volume["spec"]["capacity"]["storage"] } },
             },
         });
-        scenario.apply(&format!("a claim {name} on the volume {}", kept.0), &claim)?;
-        scenario.until(&format!("{name} is bound"), || {
-            let claim = scenario.object("pvc", &name)?;
+        self.apply(&format!("a claim {name} on the volume {}", kept.0), &claim)?;
+        self.until(&format!("{name} is bound"), || {
+            let claim = self.object("pvc", name)?;
             ensure!(claim["status"]["phase"] == "Bound", "{}", claim["status"]);
             Ok(())
         })?;
-        kept.reclaim(scenario, "Delete")
-    }
-
-    /// Deletes the claim of a validator without a pod, and waits until it is gone.
-    pub(crate) fn drop_claim(&self, scenario: &Scenario, validator: &str) -> anyhow::Result<()> {
-        scenario.kubectl(&["delete", "pvc", &self.claim(validator)]).map(drop)
+        kept.reclaim(self, "Delete")
     }
 }
 

@@ -136,18 +136,18 @@ fn foreign_volume(
     scenario.print("--- dave gets a volume of another chain");
     let other = Federation::of(scenario, "other", &["zoe"], json!({}))?;
     let chain = text(&other.status(scenario, "zoe")?["chain_id"])?;
-    let foreign = other.keep_volume(scenario, "zoe")?;
+    let foreign = scenario.keep_volume(&other.claim("zoe"))?;
     scenario.kubectl(&["delete", "bcc", &other.name])?;
     other.has_no_pod(scenario, "zoe")?;
     other.drop_claim(scenario, "zoe")?;
 
     let before = federation.identity(scenario, "dave")?;
-    let own = federation.keep_volume(scenario, "dave")?;
+    let own = scenario.keep_volume(&federation.claim("dave"))?;
     federation.patch(scenario, json!({ "fencedValidators": ["dave"] }))?;
     federation.has_no_pod(scenario, "dave")?;
     federation.drop_claim(scenario, "dave")?;
     let label = json!({ "cairndb.io/chain": &chain[..63] });
-    federation.claim_volume(scenario, "dave", &foreign, &label)?;
+    scenario.claim_volume(&federation.claim("dave"), &foreign, &label)?;
     federation.patch(scenario, json!({ "fencedValidators": null }))?;
     refused(scenario, federation, "belongs to the chain")?;
     federation.has_no_pod(scenario, "dave")?;
@@ -161,7 +161,7 @@ fn foreign_volume(
     federation.patch(scenario, json!({ "fencedValidators": ["dave"] }))?;
     federation.has_no_pod(scenario, "dave")?;
     federation.drop_claim(scenario, "dave")?;
-    federation.claim_volume(scenario, "dave", &own, &json!({}))?;
+    scenario.claim_volume(&federation.claim("dave"), &own, &json!({}))?;
     federation.patch(scenario, json!({ "fencedValidators": null }))?;
     scenario.until("dave votes again", || federation.votes(scenario, "dave"))?;
     ensure!(

@@ -8,7 +8,7 @@ use crate::{
     client::Client,
     federation::Federation,
     guide::Guide,
-    installation::{Charts, SYSTEM, helm, schema, works},
+    installation::{Charts, SYSTEM, helm, operator_runs, schema, works},
     rollout::{Rollout, pods},
     scenario::{Scenario, TIMEOUT, Unsupported},
 };
@@ -87,17 +87,6 @@ fn both_versions_vote(
     ensure!(upgraded < pods.len(), "the update has gone on although it was paused");
     scenario.print(format!("100 transactions were committed while {upgraded} of 4 were upgraded"));
     federation.patch(scenario, json!({ "paused": false }))
-}
-
-/// Waits until every pod of the operator has the image with this tag.
-fn operator_runs(scenario: &Scenario, tag: &str) -> anyhow::Result<()> {
-    let get = ["get", "pods", "--output=jsonpath={.items[*].spec.containers[0].image}"];
-    let image = format!("ghcr.io/cairndb/cairn-operator:{tag}");
-    scenario.until(&format!("both replicas of the operator run {tag}"), || {
-        let images = scenario.cluster.kubectl(&[&get[..], &SYSTEM].concat(), None)?;
-        ensure!(images == format!("{image} {image}"), "they run {images}");
-        Ok(())
-    })
 }
 
 fn validators_run(scenario: &Scenario, federation: &Federation, tag: &str) -> anyhow::Result<()> {

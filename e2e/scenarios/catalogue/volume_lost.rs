@@ -45,7 +45,7 @@ fn with_the_member_key_elsewhere(
 ) -> anyhow::Result<()> {
     scenario.print("--- dave, whose member key is in a Secret");
     let before = federation.identity(scenario, "dave")?;
-    let volume = federation.keep_volume(scenario, "dave")?;
+    let volume = scenario.keep_volume(&federation.claim("dave"))?;
     lose(scenario, federation, "dave")?;
     scenario.until("dave follows on an empty volume, and signs nothing", || {
         let status = federation.status(scenario, "dave")?;
@@ -67,7 +67,7 @@ fn with_the_member_key_elsewhere(
     federation.patch(scenario, json!({ "fencedValidators": ["dave"] }))?;
     federation.has_no_pod(scenario, "dave")?;
     federation.drop_claim(scenario, "dave")?;
-    federation.claim_volume(scenario, "dave", &volume, &json!({}))?;
+    scenario.claim_volume(&federation.claim("dave"), &volume, &json!({}))?;
     federation.patch(scenario, json!({ "fencedValidators": null }))?;
     is_itself_again(scenario, federation, client, "dave", &before)
 }
@@ -79,12 +79,12 @@ fn with_all_keys(
 ) -> anyhow::Result<()> {
     scenario.print("--- carol, whose keys are all on the volume");
     let before = federation.identity(scenario, "carol")?;
-    let volume = federation.keep_volume(scenario, "carol")?;
+    let volume = scenario.keep_volume(&federation.claim("carol"))?;
     lose(scenario, federation, "carol")?;
     advised(scenario, federation, "StorageHealthy", "VolumeLost", "spec.volumeName")?;
     client.wait_for_commits(20, TIMEOUT)?;
     scenario.print("--- as the condition advises: a claim on the volume");
-    federation.claim_volume(scenario, "carol", &volume, &json!({}))?;
+    scenario.claim_volume(&federation.claim("carol"), &volume, &json!({}))?;
     is_itself_again(scenario, federation, client, "carol", &before)
 }
 

@@ -1,30 +1,31 @@
-//! Failures of one PD or one store, during which the client must be able to write.
+//! Failures of PDs and stores. With one of them away, the client must be able to write.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
-use serde_json::Value;
 
-use super::RELEASE;
+use super::{
+    LEDGER,
+    servers::{Servers, pods},
+};
 use crate::{
     client::Client,
-    cluster::host_and_port,
+    federation::Federation,
     nodes::signal,
     scenario::{Scenario, TIMEOUT},
     validator::text,
 };
 
 /// Stops each PD while it leads. It keeps its connections open, and answers nothing.
-pub(super) fn stop_each_pd(scenario: &Scenario, client: &Client) -> anyhow::Result<()> {
-    let mut waiting = Vec::from([0, 1, 2].map(|number| format!("{RELEASE}-pd-{number}")));
+pub(super) fn stop_each_pd(servers: &Servers, client: &Client) -> anyhow::Result<()> {
+    let scenario = servers.scenario;
+    let mut waiting = Vec::from(pods("pd"));
     while let Some(first) = waiting.first() {
         let leader = scenario.until("all PDs are healthy, and the next one leads", || {
-            let health = ask(scenario, first, "GET", "health")?;
-            let healthy = health.as_array().into_iter().flatten().filter(|it| it["health"] == true);
-            ensure!(healthy.count() == 3, "{health}");
-            let leader = text(&ask(scenario, first, "GET", "leader")?["name"])?;
+            servers.pds_are_healthy(first)?;
+            let leader = text(&servers.ask(first, "GET", "leader")?["name"])?;
             if !waiting.contains(&leader) {
-                ask(scenario, first, "POST", &format!("leader/transfer/{first}"))?;
+                servers.ask(first, "POST", &format!("leader/transfer/{first}"))?;
             }
             ensure!(waiting.contains(&leader), "{leader} leads");
             Ok(leader)
@@ -39,41 +40,90 @@ pub(super) fn stop_each_pd(scenario: &Scenario, client: &Client) -> anyhow::Resu
 }
 
 /// Kills the store that leads the region of the ledger's first keys, and waits until it is back.
-pub(super) fn kill_leading_store(scenario: &Scenario, client: &Client) -> anyhow::Result<()> {
-    let pd = format!("{RELEASE}-pd-0");
+pub(super) fn kill_leading_store(servers: &Servers, client: &Client) -> anyhow::Result<()> {
+    let scenario = servers.scenario;
+    let [pd, ..] = pods("pd");
     let store = scenario.until("the ledger's region has three voters and a leader", || {
-        let region = ask(scenario, &pd, "GET", &format!("region/key/{RELEASE}"))?;
+        let region = servers.ask(&pd, "GET", &format!("region/key/{LEDGER}"))?;
         let peers = region["peers"].as_array().into_iter().flatten();
         ensure!(peers.filter(|peer| peer["role_name"] == "Voter").count() == 3, "{region}");
-        let store = ask(scenario, &pd, "GET", &format!("store/{}", region["leader"]["store_id"]))?;
+        let store = servers.ask(&pd, "GET", &format!("store/{}", region["leader"]["store_id"]))?;
         let address = text(&store["store"]["address"])?;
         Ok(address.split_once('.').context("its address is no pod's")?.0.to_owned())
     })?;
-    let container =
-        || anyhow::Ok(scenario.object("pod", &store)?["status"]["containerStatuses"][0].take());
-    let restarts = container()?["restartCount"].take();
+    // The restarts of the pod's containers, and whether all are ready.
+    let state = || {
+        let pod = scenario.object("pod", &store)?;
+        let containers = pod["status"]["containerStatuses"].as_array().into_iter().flatten();
+        let restarts: u64 = containers.clone().filter_map(|it| it["restartCount"].as_u64()).sum();
+        anyhow::Ok((restarts, containers.into_iter().all(|it| it["ready"] == true)))
+    };
+    let (restarts, _) = state()?;
     signal(scenario, &store, "tikv-server", "KILL")?;
     goes_on(scenario, client)?;
     scenario.until(&format!("{store} is back"), || {
-        let container = container()?;
-        ensure!(container["restartCount"] != restarts && container["ready"] == true, "{container}");
+        let state = state()?;
+        ensure!(state == (restarts + 1, true), "{state:?}");
         Ok(())
     })
 }
 
-fn goes_on(scenario: &Scenario, client: &Client) -> anyhow::Result<()> {
-    let begun = Instant::now();
-    client.wait_for_commits(10, TIMEOUT)?;
-    scenario.print(format!("10 more transactions in {:.1} s", begun.elapsed().as_secs_f64()));
+/// Deletes the claim and the pod of the PD that leads. A new member must take its place in the same cluster.
+pub(super) fn lose_leading_pd(servers: &Servers, client: &Client) -> anyhow::Result<()> {
+    let scenario = servers.scenario;
+    let [first, ..] = pods("pd");
+    let before = scenario.until("all PDs are healthy", || {
+        servers.pds_are_healthy(&first)?;
+        servers.ask(&first, "GET", "members")
+    })?;
+    let lost = text(&before["leader"]["name"])?;
+    scenario.kubectl(&["delete", "pvc", &format!("data-{lost}"), "--wait=false"])?;
+    scenario.kubectl(&["delete", "pod", &lost])?;
+    goes_on(scenario, client)?;
+    scenario.until(&format!("{lost} is a new member beside the other two"), || {
+        servers.pds_are_healthy(&lost)?;
+        let now = servers.ask(&lost, "GET", "members")?;
+        ensure!(now["header"]["cluster_id"] == before["header"]["cluster_id"], "{now}");
+        let mut members = now["members"].as_array().into_iter().flatten();
+        ensure!(members.all(|it| it["member_id"] != before["leader"]["member_id"]), "{now}");
+        Ok(())
+    })
+}
+
+/// Stops all stores for a while. The status names the store, and no validator denies a committed transaction.
+pub(super) fn stop_all_stores(
+    scenario: &Scenario,
+    federation: &Federation,
+    committed: &str,
+) -> anyhow::Result<()> {
+    let signal_all =
+        |name| pods("store").iter().try_for_each(|it| signal(scenario, it, "tikv-server", name));
+    signal_all("STOP")?;
+    let result = reports_the_loss(scenario, federation, committed);
+    signal_all("CONT")?;
+    result
+}
+
+fn reports_the_loss(scenario: &Scenario, federation: &Federation, id: &str) -> anyhow::Result<()> {
+    scenario.until("the status says that the store cannot be reached", || {
+        let found = federation.condition(scenario, "Available")?;
+        let message = found["message"].as_str().unwrap_or_default();
+        ensure!(message.starts_with("the store cannot be reached"), "{found}");
+        Ok(())
+    })?;
+    for validator in &federation.validators {
+        let url = format!("{}/api/v1/transactions/{id}", federation.address(scenario, validator)?);
+        let request = ureq::get(&url).config().http_status_as_error(false);
+        let answer = request.timeout_global(Some(Duration::from_secs(60))).build().call();
+        let status = answer.context(url)?.status().as_u16();
+        ensure!([200, 503].contains(&status), "{validator} answers {status} for {id}");
+    }
     Ok(())
 }
 
-/// Sends a request to a PD from its own node, to which the NetworkPolicy does not apply.
-fn ask(scenario: &Scenario, pd: &str, method: &str, path: &str) -> anyhow::Result<Value> {
-    let pod = scenario.object("pod", pd)?;
-    let node = text(&pod["spec"]["nodeName"])?;
-    let address = text(&pod["status"]["podIP"])?;
-    let url = format!("http://{}/pd/api/v1/{path}", host_and_port(&address, 2379));
-    let curl = ["exec", &node, "curl", "-fsS", "--noproxy", "*", "-m", "10", "-X", method, &url];
-    Ok(serde_json::from_str(&scenario.cluster.node(&curl)?)?)
+pub(super) fn goes_on(scenario: &Scenario, client: &Client) -> anyhow::Result<()> {
+    let begun = Instant::now();
+    client.wait_for_commits(5, TIMEOUT)?;
+    scenario.print(format!("5 more transactions in {:.1} s", begun.elapsed().as_secs_f64()));
+    Ok(())
 }
