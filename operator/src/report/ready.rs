@@ -63,7 +63,7 @@ fn is_graver(other: &Finding, problem: &Finding) -> bool {
             (other.type_ == Degraded && other.status == True)
                 || (other.type_ == ComponentsReady
                     && other.status == False
-                    && other.reason != Reason::Pending)
+                    && !matches!(other.reason, Reason::Pending | Reason::GatewayStarting))
         }
         (_, Reason::NotVoting) => {
             matches!(other.type_, KeysAvailable | StorageHealthy) && other.status == False
@@ -115,6 +115,8 @@ mod tests {
             (&[(Progressing, False, "Paused")], True, "Ready", "a paused cluster can be ready"),
             (&[(Available, Unknown, "A"), (Degraded, True, "B")], False, "B", "a known problem first"),
             (&[(Available, False, "A"), (Degraded, True, "B")], False, "A", "the more severe first"),
+            (&[(Available, False, "Starting"), (ComponentsReady, False, "Crashed")], False, "Crashed", "validators wait for TiKV"),
+            (&[(Available, False, "Starting"), (ComponentsReady, False, "GatewayStarting")], False, "Starting", "the gateway waits for validators"),
             (&[(ConditionType::QuorumAtRisk, True, "A")], True, "Ready", "a federation of three is always at risk"),
         ];
         for (changes, status, reason, why) in table {
