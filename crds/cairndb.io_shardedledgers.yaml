@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 344dc2a82375c134ab69988c0625da40
+    cairndb.io/schema-hash: c006432dd0320dfd733ee6ddf2f70e80
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -3468,8 +3468,8 @@ spec:
                             properties:
                               config:
                                 description: >-
-                                  Text in TOML that is merged over the operator's tikv.toml, except for security.
-                                  None by default.
+                                  Text in TOML that is merged over the operator's tikv.toml, except for security,
+                                  such as "log.level = 'warn'". None by default.
                                 maxLength: 16384
                                 type: string
                               image:
@@ -3606,14 +3606,12 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: "set exactly one of tls and plaintext: true; plaintext is for networks that you trust"
-                      rule: has(self.managed) || has(self.tls) != self.plaintext
+                      rule: "!has(self.pdEndpoints) || has(self.managed) || has(self.tls) != self.plaintext"
                     - message: "keyspace is immutable, because it says where the ledger's data is: restore a backup into another object instead"
                       rule: >-
                         has(self.keyspace) == has(oldSelf.keyspace) && (!has(self.keyspace) ||
                         self.keyspace == oldSelf.keyspace)
-                    - message: >-
-                        set either managed, without pdEndpoints, keyspace, tls and plaintext, or the
-                        pdEndpoints and keyPrefix of an existing TiKV
+                    - message: "set either managed: {}, with its braces and without pdEndpoints, keyspace, tls and plaintext, or the pdEndpoints and keyPrefix of an existing TiKV"
                       rule: "has(self.managed) ? !has(self.pdEndpoints) && !has(self.tls) && !has(self.keyspace) && !self.plaintext : has(self.pdEndpoints) && has(self.keyPrefix)"
                     - message: "managed and keyPrefix cannot be added or removed, because they say where the ledger's data is: remove tikv first, and wait until status.store is Embedded"
                       rule: >-

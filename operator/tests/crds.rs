@@ -121,7 +121,9 @@ impl Field {
         let description = schema["description"].as_str().unwrap_or_default();
         let is_list = schema["type"] == "array";
         let object = if is_list { &schema["items"] } else { schema };
-        let elsewhere = DEFINED_ELSEWHERE.iter().find(|(known, _)| *known == name);
+        let elsewhere = DEFINED_ELSEWHERE
+            .iter()
+            .find(|(known, _)| *known == name && schema["type"] != "string");
         let mut field = Self {
             name: name.to_owned(),
             kind: elsewhere.map_or_else(|| type_of(schema), |(_, kind)| (*kind).to_owned()),

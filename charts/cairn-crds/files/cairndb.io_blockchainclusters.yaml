@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 62811898f29e95c4fb7f1c3ad45c1d94
+    cairndb.io/schema-hash: 5a69151d75b5b4e0d92671c658902296
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -3684,8 +3684,8 @@ spec:
                         properties:
                           config:
                             description: >-
-                              Text in TOML that is merged over the operator's tikv.toml, except for security.
-                              None by default.
+                              Text in TOML that is merged over the operator's tikv.toml, except for security,
+                              such as "log.level = 'warn'". None by default.
                             maxLength: 16384
                             type: string
                           image:
@@ -3822,14 +3822,12 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: "set exactly one of tls and plaintext: true; plaintext is for networks that you trust"
-                  rule: has(self.managed) || has(self.tls) != self.plaintext
+                  rule: "!has(self.pdEndpoints) || has(self.managed) || has(self.tls) != self.plaintext"
                 - message: "keyspace is immutable, because it says where the ledger's data is: restore a backup into another object instead"
                   rule: >-
                     has(self.keyspace) == has(oldSelf.keyspace) && (!has(self.keyspace) ||
                     self.keyspace == oldSelf.keyspace)
-                - message: >-
-                    set either managed, without pdEndpoints, keyspace, tls and plaintext, or the
-                    pdEndpoints and keyPrefix of an existing TiKV
+                - message: "set either managed: {}, with its braces and without pdEndpoints, keyspace, tls and plaintext, or the pdEndpoints and keyPrefix of an existing TiKV"
                   rule: "has(self.managed) ? !has(self.pdEndpoints) && !has(self.tls) && !has(self.keyspace) && !self.plaintext : has(self.pdEndpoints) && has(self.keyPrefix)"
                 - message: "managed and keyPrefix cannot be added or removed, because they say where the ledger's data is: remove tikv first, and wait until status.store is Embedded"
                   rule: >-

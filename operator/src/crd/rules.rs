@@ -192,7 +192,7 @@ pub(super) fn tikv_is_used() -> Rule {
 /// Plain text must be requested explicitly.
 pub(super) fn tls_or_plaintext() -> Rule {
     rule(
-        "has(self.managed) || has(self.tls) != self.plaintext",
+        "!has(self.pdEndpoints) || has(self.managed) || has(self.tls) != self.plaintext",
         "set exactly one of tls and plaintext: true; plaintext is for networks that you trust",
     )
 }

@@ -64,7 +64,7 @@ pub struct TikvStoresSpec {
     /// Image, volume and resources.
     #[serde(flatten)]
     pub servers: TikvServersSpec,
-    /// Text in TOML that is merged over the operator's tikv.toml, except for security. None by default.
+    /// Text in TOML that is merged over the operator's tikv.toml, except for security, such as "log.level = 'warn'". None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16384))]
     pub config: Option<String>,

@@ -14,7 +14,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     // Under way.
     (Reason::Founding,              "nothing: the validators make their keys, and the genesis follows when all have them"),
     (Reason::Starting,              "nothing: validators usually start within a minute"),
-    (Reason::Updating,              "nothing: one validator after the other is changed"),
+    (Reason::Updating,              "nothing: one pod after the other is changed"),
     (Reason::Connecting,            "nothing: the status says more within seconds"),
     (Reason::Retrying,              "nothing, unless it stays: the operator tries again"),
     (Reason::Resizing,              "nothing: the volumes grow while they are in use"),
@@ -61,7 +61,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::ValidatorsNotReady,    "if the message does not say enough, kubectl cairn logs LEDGER has more"),
     (Reason::RestoreFailed,         "correct the Secret or the backup that the message names; the restore is tried again"),
     (Reason::SecretRejected,        "correct the Secret with the API keys or the certificate; the validators read it again by themselves"),
-    (Reason::ImagePullFailed,       "correct spec.image, or let the nodes log in to the registry with spec.image.pullSecrets"),
+    (Reason::ImagePullFailed,       "correct spec.image, or the image in spec.tikv.managed if that is named; or let the nodes log in to the registry with spec.image.pullSecrets"),
     (Reason::PodRefused,            "the message names the quota or policy that refuses the pod"),
     (Reason::Unschedulable,         "if the node with its volume was drained: kubectl uncordon NODE; else the message says what the nodes lack: add nodes, or ask for less"),
     (Reason::ContainerNotCreated,   "the message names the Secret or ConfigMap that is missing"),
@@ -73,7 +73,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::SafetyViolated,        "keep the validator stopped and its volume as it is. If its log names an abandoned branch, follow \"Old machines\" in the federation guide; otherwise kubectl cairn report LEDGER, and report a bug"),
     (Reason::SignStateLocked,       "another process uses the volume: find it, and never start two with the same keys"),
     // Quorum.
-    (Reason::NoQuorum,              "no block is decided: bring back validators until the voting power that is named votes; if their volumes are lost: kubectl cairn recover LEDGER"),
+    (Reason::NoQuorum,              "no block is decided: bring back their TiKV, if it is down, and validators until the voting power that is named votes; if their volumes are lost: kubectl cairn recover LEDGER"),
     (Reason::NotVoting,             "while there is a quorum, a validator registers a new key by itself; if it is cut off, look at the network to the validators that it misses"),
     (Reason::OneMoreLoss,           "bring back the validators that do not vote, before another one fails"),
     (Reason::NoSpare,               "a ledger with four validators or more can lose one: kubectl cairn members add LEDGER NAME"),

@@ -84,6 +84,12 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
     }
     line("order", &status.order.map(|it| format!("{it:?}")).unwrap_or_default());
     line("store", &status.store.map(|it| format!("{it:?}")).unwrap_or_default());
+    if let Some(tikv) = status.tikv.as_ref().filter(|tikv| !tikv.pd.is_empty()) {
+        line("TiKV", &format!("{} PDs and {} stores up", tikv.pd, tikv.stores));
+    }
+    if let Some(gateway) = status.gateway.as_ref().filter(|_| cluster.spec.gateway.is_some()) {
+        line("gateway", &format!("{} ready", gateway.ready_replicas));
+    }
     line("open links", &status.open_links.join(", "));
     line("leader", status.leader.as_deref().unwrap_or_default());
     for (secret, expiry) in &status.certificates {

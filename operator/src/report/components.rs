@@ -56,5 +56,7 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {
     };
     let sentences: Vec<_> =
         unready.iter().map(|(field, state)| format!("{field}: {}", state.message)).collect();
-    Some(Finding::new(TYPE, False, Reason::parse(&first.reason), sentences.join("; ")))
+    let reason =
+        find_fault(input).map_or_else(|| Reason::parse(&first.reason), |fault| fault.reason);
+    Some(Finding::new(TYPE, False, reason, sentences.join("; ")))
 }

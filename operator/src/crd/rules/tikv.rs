@@ -10,7 +10,7 @@ pub(in crate::crd) fn managed_or_existing() -> Rule {
         "has(self.managed) \
          ? !has(self.pdEndpoints) && !has(self.tls) && !has(self.keyspace) && !self.plaintext \
          : has(self.pdEndpoints) && has(self.keyPrefix)",
-        "set either managed, without pdEndpoints, keyspace, tls and plaintext, or the pdEndpoints and keyPrefix of an existing TiKV",
+        "set either managed: {}, with its braces and without pdEndpoints, keyspace, tls and plaintext, or the pdEndpoints and keyPrefix of an existing TiKV",
     )
 }
 
