@@ -23,7 +23,11 @@ pub(super) fn run(kubectl: &Kubectl, ledger: &str) -> Result<(), String> {
     let mut secrets = Vec::new();
     for validator in &cluster.spec.validators {
         let name = &validator.name;
-        if let Some(secret) = cluster.with_key_secret(validator).member_key_secret {
+        if let Some(secret) = cluster.with_key_secret(validator).member_key_secret
+            && !kubectl
+                .output(&["get", "secret", &secret.name, "--ignore-not-found", "--output=name"])?
+                .is_empty()
+        {
             println!("{name} has its member key in the Secret {} already", secret.name);
             secrets.push(secret.name);
             continue;
@@ -52,14 +56,19 @@ fn save(
     validator: &ValidatorSpec,
 ) -> Result<String, String> {
     let ledger = cluster.cluster_name();
-    let key = read_from_volume(kubectl, &ledger.pod(&validator.name), validator)?;
+    // A running pod still has the key of a Secret that was deleted.
+    let running = cluster.with_key_secret(validator);
+    let key = read_from_volume(kubectl, &ledger.pod(&validator.name), &running)?;
     let member = cluster.recorded_members().iter().find(|member| member.name == validator.name);
     if member.and_then(|member| member.member_key.clone()) != Some(key.public().to_string()) {
         return Err(
             "the status does not show the key of its volume: try again when it is ready".into()
         );
     }
-    let place = key_secret::place(&ledger.name, &validator.name);
+    let place = running
+        .member_key_secret
+        .clone()
+        .unwrap_or_else(|| key_secret::place(&ledger.name, &validator.name));
     let SecretKeyRef { name: secret, .. } = &place;
     match key_secret::read(kubectl, &place)? {
         Some(stored) if stored.public() == key.public() => {}
@@ -75,7 +84,15 @@ fn save(
     }
     let claim = ledger.claim(&validator.name);
     let annotation = format!("{ANNOTATION_KEY_SECRET}={secret}");
-    kubectl.output(&["annotate", "persistentvolumeclaim", &claim, &annotation, "--overwrite"])?;
+    if running.member_key_secret.is_none() {
+        kubectl.output(&[
+            "annotate",
+            "persistentvolumeclaim",
+            &claim,
+            &annotation,
+            "--overwrite",
+        ])?;
+    }
     println!("the member key of {} is in the Secret {secret} now", validator.name);
     Ok(place.name)
 }

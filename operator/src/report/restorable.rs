@@ -37,7 +37,7 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {
     let ledger = input.cluster.cluster_name().name;
     let has_secret = |name: &&str| {
         let validator = input.effective_spec().validator(name);
-        validator.is_some_and(|validator| {
+        validator.filter(|validator| !has_lost_secret(input, validator)).is_some_and(|validator| {
             input.cluster.with_key_secret(validator).member_key_secret.is_some()
         })
     };
@@ -76,5 +76,15 @@ fn has_key_on_volume(input: &ReportInput<'_>, validator: &ValidatorSpec) -> bool
     // A spec that is refused lacks the Secrets that follow from `memberKeys`.
     let is_recorded = input.checked().is_none()
         && input.cluster.with_key_secret(validator).member_key_secret.is_some();
-    (validator.member_key_secret.is_none() && !is_recorded) || awaits_restart || awaits_election
+    (validator.member_key_secret.is_none() && !is_recorded)
+        || awaits_restart
+        || awaits_election
+        || has_lost_secret(input, validator)
+}
+
+/// Whether the Job has missed the Secret of a validator's member key.
+fn has_lost_secret(input: &ReportInput<'_>, validator: &ValidatorSpec) -> bool {
+    let secrets = input.cluster.status.as_ref().and_then(|status| status.secrets.as_ref());
+    let own = input.cluster.with_key_secret(validator).member_key_secret;
+    secrets.zip(own).is_some_and(|(secrets, own)| secrets.absent.contains(&own.name))
 }

@@ -175,6 +175,14 @@ fn a_validator_without_its_key_holds_up_no_restore_from_a_claim() {
 }
 
 #[test]
+fn a_ledger_whose_secrets_are_gone_is_not_restorable() {
+    let mut simulation = with_secrets();
+    report(&mut simulation, "demo", false);
+    let line = says(&simulation, "Restorable", "False MemberKeysOnVolumes");
+    assert!(line.ends_with("run kubectl cairn members save-keys demo"), "{line}");
+}
+
+#[test]
 fn a_shard_is_restored_with_the_secrets_that_all_shards_had() {
     let restore = json!({ "restore": { "from": { "url": "s3://backups/demo" } } });
     let mut simulation = with(json!({ "memberKeys": "Secrets", "bootstrap": restore }));

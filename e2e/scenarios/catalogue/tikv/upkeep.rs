@@ -51,13 +51,21 @@ pub(super) fn grow_and_restart(servers: &Servers, federation: &Federation) -> an
     let managed =
         json!({ "restartedAt": "scenario", "stores": { "storage": { "size": STORE_SIZE } } });
     federation.patch(scenario, json!({ "tikv": { "managed": managed } }))?;
-    let fewest = scenario.within(RESTARTS_TIMEOUT, "all servers are replaced", || {
-        let ready = ready_servers(scenario)?;
-        let replaced = ready.iter().filter(|(name, uid)| before.get(*name) != Some(uid)).count();
-        ensure!(ready.len() < 5 || replaced == 6, "{replaced} are");
-        Ok(ready)
+    let mut started = before.clone();
+    let present = scenario.within(RESTARTS_TIMEOUT, "the restarts end", || {
+        // A server counts from its first readiness until its pod is deleted: no PD is ready while they elect a leader.
+        started.extend(ready_servers(scenario)?);
+        let mut present = servers_where(scenario, |_| true)?;
+        present.retain(|name, uid| started.get(name) == Some(uid));
+        let replaced = present.iter().filter(|(name, uid)| before.get(*name) != Some(uid)).count();
+        ensure!(present.len() < 5 || replaced == 6, "{replaced} servers are replaced");
+        Ok(present)
     })?;
-    ensure!(fewest.len() >= 5, "two servers are away at once: only {:?} are ready", fewest.keys());
+    ensure!(
+        present.len() >= 5,
+        "two servers are away at once: only {:?} are there",
+        present.keys()
+    );
     federation.wait_for(scenario, "Ready", "True")?;
     for store in pods("store") {
         let status = scenario.object("pvc", &format!("data-{store}"))?["status"].take();
@@ -75,13 +83,20 @@ pub(super) fn grow_and_restart(servers: &Servers, federation: &Federation) -> an
 
 /// The uid of each pod of PD and the stores that is ready and not being deleted.
 fn ready_servers(scenario: &Scenario) -> anyhow::Result<BTreeMap<String, String>> {
+    servers_where(scenario, |pod| {
+        let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
+        conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
+    })
+}
+
+/// The uid of each such pod that has a property, and is not being deleted.
+fn servers_where(
+    scenario: &Scenario,
+    holds: fn(&Value) -> bool,
+) -> anyhow::Result<BTreeMap<String, String>> {
     let list = ["get", "pods", "--selector=app.kubernetes.io/name=cairn-tikv", "--output=json"];
     let list: Value = serde_json::from_str(&scenario.kubectl_quiet(&list)?)?;
-    let is_ready = |pod: &&Value| {
-        let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
-        pod["metadata"]["deletionTimestamp"].is_null()
-            && conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
-    };
-    let pods = list["items"].as_array().context("a list has items")?.iter().filter(is_ready);
+    let pods = list["items"].as_array().context("a list has items")?.iter();
+    let pods = pods.filter(|pod| pod["metadata"]["deletionTimestamp"].is_null() && holds(pod));
     pods.map(|pod| Ok((text(&pod["metadata"]["name"])?, text(&pod["metadata"]["uid"])?))).collect()
 }

@@ -4,7 +4,7 @@ use super::*;
 
 const KUBECTL: &str = r#"
     case $2 in
-      exec) [[ "${*:7}" = "cairn key show /var/lib/cairn/member.key --private --output json" ]] && cat $3 ;;
+      exec) [[ "${*:7}" = "cairn key show /"@(var/lib/cairn|etc/cairn-member)"/member.key --private --output json" ]] && cat $3 ;;
       *) exec $KUBECTL "$@" ;;
     esac"#;
 
@@ -52,4 +52,11 @@ fn keys_are_copied_into_secrets_and_no_secret_is_replaced() {
     let files = get(&["get", "secrets", "--selector=cairndb.io/secret-of=saved", template]);
     let public = |file| cairn_keys::parse(file).unwrap().public().to_string();
     assert_eq!(Vec::from_iter(files.split_terminator('|').map(public)), [11, 12, 13, 14].map(key));
+
+    // The Secret that a running pod has mounted was deleted.
+    let named = r#"[{"op": "add", "path": "/spec/validators/0/memberKeySecret", "value": {"name": "gone", "key": "k"}}]"#;
+    get(&["patch", "bcc", "saved", "--type=json", "--patch", named]);
+    ledger.plugin("members save-keys saved", "").unwrap();
+    let file = get(&["get", "secret", "gone", "--output=go-template={{.data.k | base64decode}}"]);
+    assert_eq!(cairn_keys::parse(&file).unwrap().public().to_string(), key(11));
 }
