@@ -72,9 +72,9 @@ kubernetes() {
   } >"$out/install.yaml"
   {
     echo "# A ledger for evaluation: four validators of Cairn $version, three PDs and three stores of TiKV, without TLS."
-    echo "# The member keys are only on the validators' volumes. For a ledger that can be restored, use the chart cairn-cluster."
+    echo "# A restore needs a copy of the Secrets with the label cairndb.io/secret-of=bikes."
     namespace bikes
-    render bikes cairn-cluster --namespace bikes --set preset=tikv-small,tikv.enabled=true | grep -v '^# Helm cannot see'
+    render bikes cairn-cluster --namespace bikes --set preset=tikv-small,tikv.enabled=true
   } >"$out/ledger-on-tikv.yaml"
   pack "cairn-dashboards-$version" --directory "$work/sources" dashboards
 }

@@ -30,7 +30,7 @@
 {{- $present = .spec.template | default .spec }}
 {{- end }}
 {{- end }}
-{{- include "cairn-cluster.checkForgottenValues" (dict "spec" $spec "presentSpec" $present "root" .) }}
+{{- include "cairn-cluster.checkForgottenValues" (dict "spec" $spec "presentSpec" $present "ledger" $ledger "root" .) }}
 {{- $members := include "cairn-cluster.members" (dict "spec" $spec "ledger" $ledger) }}
 {{- include "cairn-cluster.chooseOrder" (dict "spec" $spec "presentSpec" $present "seesCluster" (not (empty $ledgers)) "root" .) }}
 {{- $annotations := dict "cairndb.io/chart-members" $members }}

@@ -32,7 +32,10 @@ pub(crate) fn restores_through<'a>(
     let mut named = validators
         .iter()
         .filter(|validator| !checked.key_secrets.derived.contains_key(&validator.name));
-    let first = named.next().or_else(|| validators.first())?;
+    let mut keyed = validators
+        .iter()
+        .filter(|validator| !checked.key_secrets.awaited.contains(&validator.name));
+    let first = named.next().or_else(|| keyed.next()).or_else(|| validators.first())?;
     (first.name != validator.name).then_some(&first.name)
 }
 

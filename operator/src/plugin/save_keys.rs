@@ -2,6 +2,7 @@
 //! election is needed, and earlier backups become restorable too. The spec stays the same, so no sync undoes it.
 
 use cairn_ledger::signature::SigningKey;
+use k8s_openapi::api::core::v1::Secret;
 use serde::Deserialize;
 
 use super::{key_secret, kubectl::Kubectl};
@@ -24,9 +25,7 @@ pub(super) fn run(kubectl: &Kubectl, ledger: &str) -> Result<(), String> {
     for validator in &cluster.spec.validators {
         let name = &validator.name;
         if let Some(secret) = cluster.with_key_secret(validator).member_key_secret
-            && !kubectl
-                .output(&["get", "secret", &secret.name, "--ignore-not-found", "--output=name"])?
-                .is_empty()
+            && has_entry(kubectl, &secret)?
         {
             println!("{name} has its member key in the Secret {} already", secret.name);
             secrets.push(secret.name);
@@ -56,15 +55,8 @@ fn save(
     validator: &ValidatorSpec,
 ) -> Result<String, String> {
     let ledger = cluster.cluster_name();
-    // A running pod still has the key of a Secret that was deleted.
     let running = cluster.with_key_secret(validator);
-    let key = read_from_volume(kubectl, &ledger.pod(&validator.name), &running)?;
-    let member = cluster.recorded_members().iter().find(|member| member.name == validator.name);
-    if member.and_then(|member| member.member_key.clone()) != Some(key.public().to_string()) {
-        return Err(
-            "the status does not show the key of its volume: try again when it is ready".into()
-        );
-    }
+    let key = read_checked(kubectl, cluster, &running)?;
     let place = running
         .member_key_secret
         .clone()
@@ -78,8 +70,17 @@ fn save(
             ));
         }
         None => {
-            let manifest = key_secret::manifest(&ledger.name, &place, &key).to_string();
-            kubectl.filter(&["create", "--filename=-"], manifest.as_bytes())?;
+            let mut manifest = key_secret::manifest(&ledger.name, &place, &key);
+            // The Secret is immutable, so it needs the keys of all validators that share it at once.
+            for other in &cluster.spec.validators {
+                if let Some(shared) =
+                    other.member_key_secret.as_ref().filter(|shared| shared.name == *secret)
+                {
+                    let key = read_checked(kubectl, cluster, other)?;
+                    manifest["stringData"][&shared.key] = cairn_keys::file_text(&key, false).into();
+                }
+            }
+            kubectl.filter(&["create", "--filename=-"], manifest.to_string().as_bytes())?;
         }
     }
     let claim = ledger.claim(&validator.name);
@@ -97,7 +98,29 @@ fn save(
     Ok(place.name)
 }
 
-fn read_from_volume(
+fn has_entry(kubectl: &Kubectl, place: &SecretKeyRef) -> Result<bool, String> {
+    let secret = kubectl.find::<Secret>("secrets", &place.name)?;
+    Ok(secret.and_then(|secret| secret.data).is_some_and(|data| data.contains_key(&place.key)))
+}
+
+/// The key of a running validator, if it is the one in the status. Its pod still has a Secret that was deleted.
+fn read_checked(
+    kubectl: &Kubectl,
+    cluster: &BlockchainCluster,
+    validator: &ValidatorSpec,
+) -> Result<SigningKey, String> {
+    let key = read_from_pod(kubectl, &cluster.cluster_name().pod(&validator.name), validator)?;
+    let member = cluster.recorded_members().iter().find(|member| member.name == validator.name);
+    if member.and_then(|member| member.member_key.clone()) != Some(key.public().to_string()) {
+        return Err(format!(
+            "the status does not show the key that {} has: try again when it is ready",
+            validator.name
+        ));
+    }
+    Ok(key)
+}
+
+fn read_from_pod(
     kubectl: &Kubectl,
     pod: &str,
     validator: &ValidatorSpec,

@@ -167,14 +167,11 @@ async fn servers_restart_one_at_a_time_and_only_on_the_word_of_pd() {
         tikv.environment.api::<PodDisruptionBudget>().get("demo-tikv-store").await.unwrap();
     assert_eq!(json!(budget)["spec"]["maxUnavailable"], 0);
     // Each further state takes a pass, in which the operator could have restarted a server.
-    tikv.view.lock().unwrap().lagging_regions = 1;
-    tikv.view.lock().unwrap().incomplete_regions = 0;
-    tikv.wait_for("Updating", "left: 6").await;
     {
         let mut view = tikv.view.lock().unwrap();
         view.stores[2].state = StoreState::Silent;
         view.members[1].is_healthy = false;
-        view.lagging_regions = 0;
+        view.incomplete_regions = 0;
     }
     let status = tikv.wait_for("Updating", "not up: demo-tikv-pd-1, demo-tikv-store-2").await;
     assert_eq!((&*status.pd, &*status.stores), ("2/3", "2/3"));
@@ -291,6 +288,7 @@ async fn a_full_store_restarts_although_it_is_behind_and_a_wrong_image_can_be_ta
 
     {
         let mut view = tikv.view.lock().unwrap();
+        view.stores[0].available = 20;
         view.stores[1].available = 2;
         view.lagging_regions = 9;
     }

@@ -172,6 +172,15 @@ fn a_validator_without_its_key_holds_up_no_restore_from_a_claim() {
     let simulation =
         with(json!({ "validators": validators, "memberKeys": "Secrets", "bootstrap": restore }));
     assert_eq!([place(&simulation, "alice"), place(&simulation, "bob")], ["nothing", "bob"]);
+
+    let mut simulation = with(json!({ "memberKeys": "Secrets", "bootstrap": restore }));
+    let secrets = simulation.cluster.status.as_mut().unwrap().secrets.get_or_insert_default();
+    secrets.present.insert("demo-bob-member-key".into());
+    restarts(&mut simulation);
+    assert_eq!(
+        [place(&simulation, "alice"), place(&simulation, "bob")],
+        ["nothing", "demo-bob-member-key"]
+    );
 }
 
 #[test]

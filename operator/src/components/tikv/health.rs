@@ -34,8 +34,8 @@ pub(super) struct Server<'a> {
     /// Whether PD says that it works.
     is_up: bool,
     leads: bool,
-    /// Whether it is a store with at most a quarter of its capacity left.
-    is_filling: bool,
+    /// The free space of a store that has at most a quarter of its capacity left.
+    little_space: Option<u64>,
     /// Whether its claim is being deleted, which waits for the pod.
     loses_volume: bool,
 }
@@ -67,9 +67,9 @@ impl<'a> Server<'a> {
                 pod,
                 is_outdated,
                 is_up,
-                is_filling: store.is_some_and(|store| {
-                    store.capacity > 0 && store.available <= store.capacity / 4
-                }),
+                little_space: store
+                    .filter(|store| store.capacity > 0 && store.available <= store.capacity / 4)
+                    .map(|store| store.available),
                 leads: member.is_some_and(|member| member.leads),
                 loses_volume,
                 name,
@@ -215,6 +215,11 @@ pub(super) fn next_restart<'a>(
     };
     let view = whole.filter(|_| servers.iter().all(has_settled))?;
     // A full store falls behind, and catches up only once a restart has given it its larger capacity.
-    let outdated = outdated.filter(|server| view.lagging_regions == 0 || server.is_filling);
+    let least_space = servers.iter().filter_map(|server| server.little_space).min();
+    let is_fullest =
+        |server: &Server<'_>| server.little_space.is_some() && server.little_space == least_space;
+    let outdated = outdated.filter(|server| {
+        server.group.role == Role::Pd || view.lagging_regions == 0 || is_fullest(server)
+    });
     outdated.min_by_key(|server| (server.group.role == Role::Store, server.leads))
 }

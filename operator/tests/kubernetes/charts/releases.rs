@@ -119,10 +119,17 @@ fn forgotten_values_neither_give_up_retain_nor_leave_tikv() {
     ] {
         let release = Release(namespace);
         release.apply(&chart, values).unwrap();
-        let refusal = release.apply(&chart, "--set=spec.retention.age=30d").unwrap_err();
+        let refusal = release.apply(&chart, "--set=spec.order.type=Direct").unwrap_err();
         assert!(refusal.contains(words), "{refusal}");
         release.apply(&chart, on_purpose).unwrap();
     }
+
+    let release = Release("patched-tikv");
+    release.apply(&chart, "--reset-values").unwrap();
+    let patch = r#"--patch={"spec": {"store": {"type": "TiKV"}, "tikv": {"managed": {}}}}"#;
+    installed().kubectl(&["-n", release.0, "patch", "bcc/demo", "--type=merge", patch]).unwrap();
+    release.apply(&chart, "--set=spec.retention.age=30d").unwrap();
+    assert_eq!(release.get("bcc/demo")["spec"]["store"]["type"], "TiKV");
 }
 
 #[test]

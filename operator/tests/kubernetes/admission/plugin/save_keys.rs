@@ -53,10 +53,23 @@ fn keys_are_copied_into_secrets_and_no_secret_is_replaced() {
     let public = |file| cairn_keys::parse(file).unwrap().public().to_string();
     assert_eq!(Vec::from_iter(files.split_terminator('|').map(public)), [11, 12, 13, 14].map(key));
 
-    // The Secret that a running pod has mounted was deleted.
-    let named = r#"[{"op": "add", "path": "/spec/validators/0/memberKeySecret", "value": {"name": "gone", "key": "k"}}]"#;
-    get(&["patch", "bcc", "saved", "--type=json", "--patch", named]);
+    // A Secret that two running pods have mounted was deleted.
+    let name = |at: u8, key: &str| json!({ "op": "add", "path": format!("/spec/validators/{at}/memberKeySecret"), "value": { "name": "gone", "key": key } });
+    get(&[
+        "patch",
+        "bcc",
+        "saved",
+        "--type=json",
+        "--patch",
+        &json!([name(0, "a"), name(1, "b")]).to_string(),
+    ]);
     ledger.plugin("members save-keys saved", "").unwrap();
-    let file = get(&["get", "secret", "gone", "--output=go-template={{.data.k | base64decode}}"]);
-    assert_eq!(cairn_keys::parse(&file).unwrap().public().to_string(), key(11));
+    let files = get(&[
+        "get",
+        "secret",
+        "gone",
+        "--output=go-template={{range .data}}{{base64decode .}}|{{end}}",
+    ]);
+    let public = |file| cairn_keys::parse(file).unwrap().public().to_string();
+    assert_eq!(Vec::from_iter(files.split_terminator('|').map(public)), [11, 12].map(key));
 }
