@@ -130,13 +130,14 @@ class Cluster(ScriptTest):
             *Ready*) echo True ;;
         esac"""
         variables = stubs(self.folder, kubectl=kubectl, helm="", kind="", make="")
-        for backend, count in [("embedded", 3), ("tikv", 1)]:
+        for backend in ["embedded", "tikv"]:
             variables |= {"CLUSTER": "existing", "BACKEND": backend}
             result = self.call("e2e/kubernetes/install.sh up", variables)
             hints = re.findall(
-                r"make (?:cluster|e2e)\S* ([\w=]*)", result.stdout + result.stderr
+                r"make (?:cluster|e2e)\S* (?:BACKEND=tikv )?([\w=]*)",
+                result.stdout + result.stderr,
             )
-            self.assertEqual(hints, ["CLUSTER=existing"] * count)
+            self.assertEqual(hints, ["CLUSTER=existing"] * 3)
 
     def test_the_probe_loads_br_netfilter(self) -> None:
         variables = stubs(
