@@ -18,7 +18,6 @@ Json = Any
 
 CAIRN = os.environ["CAIRN"]
 BASE_PORT = int(os.environ.get("BASE_PORT", "20200"))
-OPENAPI = json.loads((Path(__file__).parent / "../../../node/interfaces/gateway/openapi.json").read_text())
 ENVIRONMENT = {name: it for name, it in os.environ.items() if not name.startswith("CAIRN_")}
 ENVIRONMENT["CAIRN_PROFILE"] = os.devnull
 
@@ -26,6 +25,9 @@ ENVIRONMENT["CAIRN_PROFILE"] = os.devnull
 def run(*arguments: object) -> subprocess.CompletedProcess[str]:
     command = [CAIRN, *map(str, arguments)]
     return subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT, timeout=120, check=False)
+
+
+OPENAPI = json.loads(run("gateway", "openapi").stdout)
 
 
 def scratch(stack: ExitStack) -> Path:

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::http::HeaderMap;
+use axum::http::header::IF_MATCH;
 use cairn_api::{
     guard::AdmittedRequest,
     pages::{ApiError, QueryParameters},
 };
 use cairn_client::{
-    Client, Decimals, ErrorCode, NamedRequest, PublicKey, Query, Seals, Sent, SigningKey,
-    TransactionId, Write,
+    Client, Decimals, ErrorCode, PublicKey, Query, Seals, SigningKey,
     keys::parse_key,
     ledger::{
         json::{self, JsonError, Strictness, Value},
@@ -21,27 +20,32 @@ use percent_encoding::percent_decode_str;
 use crate::{
     LOG_TARGET,
     grants::{Mention, Role, authorize},
+    keys::idempotency_key,
+    ledger::Ledger,
     rejection::{Rejection, SIGNER_FAILED},
     reply::Reply,
-    routes::Route,
+    routes::{Handler, Route},
     schema::{Fields, Kind},
     service::Service,
+    writes,
 };
-
-pub(crate) const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
-
-const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 
 /// A request that is well-formed and permitted.
 pub(crate) struct Call<'a> {
     pub(crate) service: &'a Service,
+    pub(crate) ledger: &'a Ledger,
+    /// That of the first shard, which has the classes.
     pub(crate) client: &'a Client,
     pub(crate) request: &'a AdmittedRequest,
     pub(crate) body: Fields<'a>,
     /// Those of the path and of the query.
     pub(crate) parameters: Fields<'a>,
-    idempotency_key: Option<&'a str>,
-    route: &'static Route,
+    /// The values of the header `If-Match`.
+    pub(crate) if_match: Vec<&'a str>,
+    /// All accounts and keys that it names.
+    pub(crate) mentions: Vec<Mention<'a>>,
+    pub(crate) idempotency_key: Option<&'a str>,
+    pub(crate) route: &'static Route,
 }
 
 /// Checks a request and runs its handler. A write is logged before anything is signed, so that a crash hides none.
@@ -59,11 +63,6 @@ pub(crate) fn run(
     let mut mentions = Vec::new();
     parameters.check(route.parameters, &mut mentions).map_err(as_parameter)?;
     body.check(route.body.map_or(&[][..], |it| it.fields), &mut mentions)?;
-    mentions.extend(route.unnamed_recipient.map(|field| Mention {
-        field: field.to_owned(),
-        role: Role::Recipient,
-        name: None,
-    }));
     if let Some(grants) = &service.grants {
         authorize(grants, request.credential.as_ref(), route.action, &mentions)?;
     }
@@ -71,14 +70,29 @@ pub(crate) fn run(
         if route.is_write() { idempotency_key(&request.head.headers)? } else { None };
     let call = Call {
         service,
-        client: &service.client,
+        ledger: &service.ledger,
+        client: service.ledger.first(),
         request,
         body,
         parameters,
+        if_match: request
+            .head
+            .headers
+            .get_all(IF_MATCH)
+            .iter()
+            .map(|tag| tag.to_str().unwrap_or(""))
+            .collect(),
+        mentions: mentions.clone(),
         idempotency_key,
         route,
     };
-    let handle = || service.shards.refuse_shard(call.client).and_then(|()| (route.handler)(&call));
+    let handle = || {
+        service.ledger.check()?;
+        match route.handler {
+            Handler::Direct(answer) => answer(&call),
+            Handler::Write { plan, answer } => writes::commit(&call, plan, answer),
+        }
+    };
     if !route.is_write() {
         return handle();
     }
@@ -173,18 +187,6 @@ fn parse_body<'a>(route: &Route, bytes: &'a [u8]) -> Result<Value<'a>, Rejection
     }
 }
 
-fn idempotency_key(headers: &HeaderMap) -> Result<Option<&str>, Rejection> {
-    let mut values = headers.get_all(IDEMPOTENCY_KEY).iter();
-    let Some(first) = values.next() else { return Ok(None) };
-    let text = first.to_str().ok().map(str::trim).filter(|_| values.next().is_none());
-    let why = match text {
-        Some("") => "is empty",
-        Some(text) if text.len() <= IDEMPOTENCY_KEY_BYTES_MAX => return Ok(Some(text)),
-        _ => "must be given once, with at most 255 characters of ASCII",
-    };
-    Err(Rejection::at(IDEMPOTENCY_KEY, ErrorCode::ParamInvalid, why))
-}
-
 impl Call<'_> {
     /// The key of the account in a field.
     pub(crate) fn signer(
@@ -244,19 +246,6 @@ impl Call<'_> {
         Ok(self.service.accounts.public_key(self.parameters.required("name")?))
     }
 
-    pub(crate) fn scale(&self, asset: &TransactionId) -> Result<Decimals, Rejection> {
-        Ok(self.service.scales.of(self.client, asset)?)
-    }
-
-    /// The field `asset`, and its scale.
-    pub(crate) fn asset(
-        &self,
-        fields: &Fields<'_>,
-    ) -> Result<(TransactionId, Decimals), Rejection> {
-        let asset = fields.id("asset")?;
-        Ok((asset, self.scale(&asset).map_err(|it| it.blaming(&fields.path("asset")))?))
-    }
-
     /// The field `seal`.
     pub(crate) fn seals(&self, fields: &Fields<'_>) -> Result<Seals, Rejection> {
         let mut seals = Seals::default();
@@ -269,27 +258,9 @@ impl Call<'_> {
         Ok(seals)
     }
 
-    /// Commits writes once for the request's idempotency key. `condition` is what else belongs to the request.
-    pub(crate) fn write_once(
-        &self,
-        writes: &[(Write<'_>, &SigningKey)],
-        condition: &str,
-    ) -> cairn_client::Result<Vec<Sent>> {
-        self.client.write_once(writes, self.named_request(condition).as_ref())
-    }
-
-    /// The idempotency key with all that a repetition has too, if the request has a key.
-    pub(crate) fn named_request(&self, condition: &str) -> Option<NamedRequest> {
-        let key = self.idempotency_key?;
-        let Route { label, parameters, body, .. } = self.route;
-        let parameters = self.parameters.meaning(parameters);
-        let body = self.body.meaning(body.map_or(&[][..], |it| it.fields));
-        Some(NamedRequest::new(key, format!("{label} {parameters} {condition} {body}")))
-    }
-
     /// The query for API v2. The read then sees every write that any replica has answered.
     pub(crate) fn current_query(&self) -> Result<Query, Rejection> {
-        self.client.current_height()?;
+        self.ledger.catch_up()?;
         let mut query = Query::new();
         for name in ["limit", "cursor", "order", "since", "until"] {
             if let Some(value) = self.parameters.text(name) {

@@ -46,7 +46,12 @@ pub struct Config {
     pub(crate) api: ApiConfig,
     /// `None` without credentials: every request is permitted.
     pub(crate) grants: Option<Vec<Grant>>,
+    pub(crate) directory: DirectorySettings,
 }
+
+/// How the names of accounts are kept.
+#[derive(Debug)]
+pub(crate) struct DirectorySettings;
 
 /// Flags, which replace the keys of the same names.
 #[derive(Clone, Debug, Default)]
@@ -123,7 +128,7 @@ impl Config {
             Accounts::open(secret, in_base(written.accounts), in_base(written.reader_keys))?;
         let admin = overrides.admin.or(written.admin);
         let grants = has_credentials.then_some(grants);
-        Ok(Self { accounts, listen, admin, api, grants })
+        Ok(Self { accounts, listen, admin, api, grants, directory: DirectorySettings })
     }
 }
 

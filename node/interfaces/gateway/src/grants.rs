@@ -4,7 +4,7 @@ use cairn_api::{access::Access, guard::Credential};
 use cairn_client::ErrorCode;
 use serde::Deserialize;
 
-use crate::{LOG_TARGET, accounts::check_name, rejection::Rejection};
+use crate::{LOG_TARGET, accounts::check_name, call::Call, rejection::Rejection};
 
 /// What a grant can permit. Each route needs one, and some fields another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub(crate) enum Role {
 }
 
 /// A field of a request that names an account or a key.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Mention<'a> {
     pub(crate) field: String,
     pub(crate) role: Role,
@@ -176,6 +176,46 @@ pub(crate) fn authorize(
         }
     }
     Ok(())
+}
+
+impl Call<'_> {
+    /// Fails unless one grant permits the request together with further accounts or keys, which the ledger has shown.
+    pub(crate) fn authorize_also(&self, further: &[Mention<'_>]) -> Result<(), Rejection> {
+        let Some(grants) = &self.service.grants else { return Ok(()) };
+        let mentions = [&self.mentions[..], further].concat();
+        authorize(grants, self.request.credential.as_ref(), self.route.action, &mentions)
+    }
+
+    /// The grants of its credential. `None` if the gateway permits everything.
+    fn own_grants(&self) -> Option<impl Iterator<Item = &Grant>> {
+        let credential = self.request.credential.as_ref();
+        Some(
+            self.service
+                .grants
+                .as_ref()?
+                .iter()
+                .filter(move |grant| Some(&grant.credential) == credential),
+        )
+    }
+
+    /// Whether a grant of its credential has this account among its `accounts` or `recipients`.
+    pub(crate) fn may_know(&self, name: &str) -> bool {
+        let has = |grant: &Grant| {
+            covers(&grant.accounts, Some(name)) || covers(&grant.recipients, Some(name))
+        };
+        self.own_grants().is_none_or(|mut grants| grants.any(has))
+    }
+
+    /// The names that it has, and those that the grants of its credential spell out.
+    pub(crate) fn spelled_names(&self) -> Vec<&str> {
+        let patterns = self
+            .own_grants()
+            .into_iter()
+            .flatten()
+            .flat_map(|grant| grant.accounts.iter().chain(&grant.recipients));
+        let names = patterns.map(String::as_str).filter(|pattern| check_name(pattern).is_ok());
+        names.chain(self.mentions.iter().filter_map(|mention| mention.name)).collect()
+    }
 }
 
 impl Grant {

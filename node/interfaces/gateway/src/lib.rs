@@ -14,20 +14,23 @@
 //! `gateway.toml`, and `process` opens the ports and stops them. `shards` stops all requests if the ledger is a shard.
 
 mod accounts;
+mod assets;
 mod browsers;
 mod call;
 mod config;
+mod directory;
 mod grants;
 mod handlers;
+mod keys;
+mod ledger;
 mod openapi;
 mod process;
 mod rejection;
 mod reply;
 mod routes;
-mod scales;
 mod schema;
 mod service;
-mod shards;
+mod writes;
 
 pub use self::{
     accounts::Accounts,

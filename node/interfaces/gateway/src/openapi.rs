@@ -4,7 +4,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
-    routes::{ROUTES, Route},
+    routes::{self, Route},
     schema::{Field, Kind, answers::PROBLEM},
 };
 
@@ -16,7 +16,7 @@ struct Components(Map<String, Value>);
 pub fn openapi() -> String {
     let mut components = Components::default();
     let mut paths = json!({});
-    for route in ROUTES {
+    for route in routes::all() {
         paths[route.path][route.method.to_lowercase()] = components.operation(route);
     }
     let document = json!({
@@ -114,6 +114,7 @@ impl Components {
             | Kind::Name(_)
             | Kind::Address(_)
             | Kind::Id
+            | Kind::Asset
             | Kind::WholeAsset
             | Kind::ClassName
             | Kind::Amount => {

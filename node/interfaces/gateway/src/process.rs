@@ -36,11 +36,12 @@ use tokio::{
 
 use crate::{
     Config, LOG_TARGET,
+    assets::Scales,
+    directory::Directory,
     grants::warn_of_unmatched,
-    routes::ROUTES,
-    scales::Scales,
+    ledger::Ledger,
+    routes,
     service::{self, STOP_TIMEOUT, Service},
-    shards::ShardCheck,
 };
 
 /// The most requests in progress; others wait. Each has a thread, because the library blocks.
@@ -81,7 +82,7 @@ impl Gateway {
     /// # Errors
     /// For an invalid file, or a port that is in use.
     pub fn open(config: Config, client: Client) -> Result<Self, Failure> {
-        let Config { accounts, listen, admin, api, grants } = config;
+        let Config { accounts, listen, admin, api, grants, directory: directory_settings } = config;
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         // The threads beyond the calls read files and decompress bodies.
         builder.worker_threads(2).max_blocking_threads(CALLS_MAX + 16).enable_all();
@@ -113,11 +114,11 @@ impl Gateway {
         let admin = admin.map(bind).transpose()?.map(|listener| (listener, admin_serving));
         let (stop, stopped) = watch::channel(false);
         let service = Arc::new(Service {
-            client,
+            ledger: Ledger::new(client),
+            directory: Directory::new(&directory_settings),
             accounts,
             grants,
             scales: Scales::default(),
-            shards: ShardCheck::default(),
             guard,
             metrics,
             threads: Arc::new(Semaphore::new(CALLS_MAX)),
@@ -145,7 +146,7 @@ impl Gateway {
         let fingerprint = self.service.accounts.fingerprint();
         let Self { service, api: (listener, serving), admin, stop, runtime } = self;
         // A rate needs a sample from before the first write.
-        for route in ROUTES.iter().filter(|it| it.is_write()) {
+        for route in routes::all().filter(|it| it.is_write()) {
             for outcome in ["committed", "repeated", "refused", "unknown", "failed"] {
                 service.metrics.gateway_writes.with_label_values(&[route.action.name(), outcome]);
             }
@@ -184,7 +185,8 @@ impl Gateway {
 
 impl Health {
     fn watch_ledger(&self) {
-        let Service { client, metrics, shards, stop, .. } = &*self.service;
+        let Service { ledger, metrics, stop, .. } = &*self.service;
+        let (client, shards) = (ledger.first(), &ledger.shard_check);
         let gauge = metrics.gateway_ledger_up.with_label_values::<&str>(&[]);
         let mut was_up = None;
         while !*stop.borrow() {
@@ -207,7 +209,8 @@ impl Health {
 }
 
 async fn show_health(State(health): State<Arc<Health>>, request: Request) -> Response {
-    let Service { metrics, shards, stop, .. } = &*health.service;
+    let Service { metrics, ledger, stop, .. } = &*health.service;
+    let shards = &ledger.shard_check;
     let answer = match request.uri().path() {
         "/metrics" => {
             let kind = [(header::CONTENT_TYPE, Format::Text.content_type())];

@@ -50,6 +50,12 @@ impl Object {
         }
     }
 
+    /// Adds the members of another object.
+    pub(crate) fn and(mut self, other: Self) -> Self {
+        self.0.extend(other.0);
+        self
+    }
+
     /// Adds `true`, and leaves out `false`.
     pub(crate) fn flag(self, name: &str, is_set: bool) -> Self {
         if is_set { self.json(name, &true) } else { self }

@@ -1,23 +1,43 @@
-//! The list of routes.
+//! The routes. Each subject has a module with its routes, and the bodies of their requests and answers.
+
+mod accounts;
+mod assets;
+mod authority;
+mod classes;
+mod creations;
+mod holds;
+mod keys;
+mod lists;
+mod offers;
+mod payments;
+mod records;
+mod transactions;
 
 use axum::http::Method;
+use cairn_client::{Sent, writes::Step};
 
+use self::Handler::{Direct, Write};
 use crate::{
     call::Call,
-    grants::Action,
-    handlers::{authority, classes, creations, holds, payments, reads, records},
+    grants::{Action, Role::*},
+    handlers::Answer,
     rejection::Rejection,
-    reply::Reply,
-    schema::{
-        Field, Kind, Schema, answers,
-        requests::{
-            self, ACCOUNT, CURSOR, ID, LIMIT, OF_ASSET, ORDER, READER, RECORD_OWNER,
-            SIGNING_ACCOUNT, SINCE, UNTIL,
-        },
-    },
+    schema::{Field, Kind, Kind::*, Schema, answers::*, optional, requests::*, required},
 };
 
-pub(crate) type Handler = fn(&Call<'_>) -> Result<Reply, Rejection>;
+/// What a route does.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Handler {
+    /// It answers by itself.
+    Direct(fn(&Call<'_>) -> Answer),
+    /// It can also be an element of a list.
+    Write {
+        /// The transactions of a request. It signs and sends nothing.
+        plan: fn(&Call<'_>) -> Result<Vec<Step>, Rejection>,
+        /// The answer for their outcome. It needs no plan, because a repetition may have none.
+        answer: fn(&Call<'_>, cairn_client::Result<Vec<Sent>>) -> Answer,
+    },
+}
 
 #[derive(Debug)]
 pub(crate) struct Route {
@@ -30,13 +50,9 @@ pub(crate) struct Route {
     pub(crate) action: Action,
     pub(crate) parameters: &'static [Field],
     pub(crate) body: Option<&'static Schema>,
-    /// The field that leads to a party which the request pays and does not name. It counts as an address.
-    pub(crate) unnamed_recipient: Option<&'static str>,
     pub(crate) answer: Kind,
     pub(crate) handler: Handler,
 }
-
-const WRITTEN: Kind = Kind::Object(&answers::WRITTEN);
 
 /// The fields that most writes and most reads have in common.
 const POST: Route = Route {
@@ -47,9 +63,8 @@ const POST: Route = Route {
     action: Action::Read,
     parameters: &[],
     body: None,
-    unnamed_recipient: None,
-    answer: WRITTEN,
-    handler: reads::pass_through,
+    answer: Object(&WRITTEN),
+    handler: Direct(crate::handlers::transactions::pass_through),
 };
 const GET: Route = Route { method: "GET", answer: Kind::FreeForm, ..POST };
 
@@ -57,77 +72,15 @@ const GET: Route = Route { method: "GET", answer: Kind::FreeForm, ..POST };
 pub(crate) static PASS_THROUGH: Route =
     Route { label: "gateway/v2", path: "/api/v2/", action: Action::Ledger, ..GET };
 
-#[rustfmt::skip]
-pub(crate) static ROUTES: &[Route] = &[
-    Route { label: "gateway/declareClass", path: "/v1/classes", summary: "Declare a class, or its next version",
-        action: Action::Class, body: Some(&requests::CLASS), handler: classes::declare, ..POST },
-    Route { label: "gateway/createAsset", path: "/v1/assets", summary: "Create an asset",
-        action: Action::Create, body: Some(&requests::CREATE), handler: creations::create, ..POST },
-    Route { label: "gateway/issue", path: "/v1/issues", summary: "Issue more of an asset whose class is reissuable",
-        action: Action::Issue, body: Some(&requests::ISSUE), handler: creations::issue, ..POST },
-    Route { label: "gateway/transfer", path: "/v1/transfers", summary: "Pay",
-        action: Action::Transfer, body: Some(&requests::TRANSFER), handler: payments::transfer, ..POST },
-    Route { label: "gateway/transferGroup", path: "/v1/transfer-groups", summary: "Make several transfers, all or none",
-        action: Action::Transfer, body: Some(&requests::TRANSFER_GROUP), answer: Kind::Object(&answers::WRITTEN_GROUP),
-        handler: payments::transfer_group, ..POST },
-    Route { label: "gateway/reverse", path: "/v1/reversals", summary: "Pay a payment back, once",
-        action: Action::Transfer, body: Some(&requests::REVERSAL), unnamed_recipient: Some("transaction_id"),
-        handler: payments::reverse, ..POST },
-    Route { label: "gateway/retire", path: "/v1/retirements", summary: "Take an amount out of circulation for ever",
-        action: Action::Retire, body: Some(&requests::RETIRE), handler: payments::retire, ..POST },
-    Route { label: "gateway/hold", path: "/v1/holds", summary: "Set an amount aside for a receiver. The transaction's id names the hold",
-        action: Action::Hold, body: Some(&requests::HOLD), handler: holds::hold, ..POST },
-    Route { label: "gateway/captureHold", path: "/v1/holds/{id}/capture", summary: "Take a hold or a part of it, and end it",
-        action: Action::Hold, parameters: &[ID], body: Some(&requests::CAPTURE), handler: holds::capture, ..POST },
-    Route { label: "gateway/cancelHold", path: "/v1/holds/{id}/cancel", summary: "Return a hold to its payer",
-        action: Action::Hold, parameters: &[ID], body: Some(&requests::CANCEL), handler: holds::cancel, ..POST },
-    Route { label: "gateway/attest", path: "/v1/attestations", summary: "Add a signed claim or event about an asset or a party",
-        action: Action::Attest, body: Some(&requests::ATTEST), handler: creations::attest, ..POST },
-    Route { label: "gateway/createRecord", path: "/v1/records", summary: "Create a record",
-        action: Action::Record, body: Some(&requests::RECORD), handler: creations::create_record, ..POST },
-    Route { label: "gateway/getRecord", path: "/v1/records/{id}", summary: "The last revision of a record, with its `ETag`",
-        parameters: &[ID, READER], answer: Kind::Object(&answers::RECORD), handler: records::get, ..GET },
-    Route { label: "gateway/updateRecord", method: "PUT", path: "/v1/records/{id}", summary: "Replace the whole data of a record",
-        action: Action::Record, parameters: &[ID], body: Some(&requests::UPDATE), handler: records::update, ..POST },
-    Route { label: "gateway/deleteRecord", method: "DELETE", path: "/v1/records/{id}", summary: "Delete a record. Its revisions stay",
-        action: Action::Record, parameters: &[ID, RECORD_OWNER], handler: records::delete, ..POST },
-    Route { label: "gateway/acceptRules", path: "/v1/records/{id}/accept", summary: "Put a record under the editors and the authority that its class has now",
-        action: Action::Record, parameters: &[ID], body: Some(&requests::ACCEPTANCE), answer: Kind::Object(&answers::ACCEPTED),
-        handler: records::accept, ..POST },
-    Route { label: "gateway/listRevisions", path: "/v1/records/{id}/revisions", summary: "The revisions of a record, oldest first",
-        parameters: &[ID, READER, LIMIT, CURSOR], answer: Kind::Object(&answers::RECORD_PAGE), handler: records::revisions, ..GET },
-    Route { label: "gateway/freeze", path: "/v1/freezes", summary: "Stop an asset or an owner from paying",
-        action: Action::Authority, body: Some(&requests::FREEZE), answer: Kind::Object(&answers::FREEZE_STATE),
-        handler: authority::freeze, ..POST },
-    Route { label: "gateway/unfreeze", path: "/v1/unfreezes", summary: "End a freeze",
-        action: Action::Authority, body: Some(&requests::FREEZE), answer: Kind::Object(&answers::FREEZE_STATE),
-        handler: authority::unfreeze, ..POST },
-    Route { label: "gateway/reassign", path: "/v1/reassignments", summary: "Give an owner's shares to another, as the authority",
-        action: Action::Authority, body: Some(&requests::REASSIGN), handler: authority::reassign, ..POST },
-    Route { label: "gateway/withdraw", path: "/v1/withdrawals", summary: "Retire an owner's shares, as the authority",
-        action: Action::Authority, body: Some(&requests::WITHDRAW), handler: authority::withdraw, ..POST },
-    Route { label: "gateway/getAccount", path: "/v1/accounts/{name}", summary: "The address of an account",
-        parameters: &[ACCOUNT], answer: Kind::Object(&answers::ACCOUNT), handler: reads::account, ..GET },
-    Route { label: "gateway/publishReaderKey", path: "/v1/accounts/{name}/reader-key", summary: "Let fields be sealed for an account",
-        action: Action::Unseal, parameters: &[SIGNING_ACCOUNT], body: Some(&requests::EMPTY),
-        answer: Kind::Object(&answers::READER_KEY), handler: creations::publish_reader_key, ..POST },
-    Route { label: "gateway/listBalances", path: "/v1/accounts/{name}/balances", summary: "What an account has of each asset",
-        parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, UNTIL], answer: Kind::Object(&answers::BALANCE_PAGE), handler: reads::balances, ..GET },
-    Route { label: "gateway/getStatement", path: "/v1/accounts/{name}/statement", summary: "The movements of an account",
-        parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, ORDER, READER, SINCE, UNTIL], answer: Kind::Object(&answers::STATEMENT_PAGE),
-        handler: reads::statement, ..GET },
-    Route { label: "gateway/listHolds", path: "/v1/accounts/{name}/holds", summary: "The open holds from and for an account",
-        parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR], answer: Kind::Object(&answers::HOLD_PAGE), handler: holds::list, ..GET },
-    Route { label: "gateway/getAsset", path: "/v1/assets/{id}", summary: "The class, scale and data of an asset",
-        parameters: &[ID, READER], answer: Kind::Object(&answers::ASSET), handler: reads::asset, ..GET },
-    Route { label: "gateway/getHistory", path: "/v1/assets/{id}/history", summary: "The transactions of an asset, of all accounts",
-        action: Action::Ledger, parameters: &[ID, READER, LIMIT, CURSOR], answer: Kind::Object(&answers::TRANSACTION_PAGE),
-        handler: reads::history, ..GET },
-    Route { label: "gateway/getTransaction", path: "/v1/transactions/{id}", summary: "A committed transaction",
-        parameters: &[ID, READER], answer: Kind::Object(&answers::TRANSACTION), handler: reads::transaction, ..GET },
-    Route { label: "gateway/getReceipt", path: "/v1/transactions/{id}/receipt", summary: "The proof of a transaction's outcome, for `cairn verify`",
-        parameters: &[ID], handler: reads::receipt, ..GET },
-];
+/// Every route but [`PASS_THROUGH`].
+pub(crate) fn all() -> impl Iterator<Item = &'static Route> {
+    #[rustfmt::skip]
+    let subjects = [
+        classes::ROUTES, creations::ROUTES, payments::ROUTES, holds::ROUTES, records::ROUTES, authority::ROUTES,
+        lists::ROUTES, offers::ROUTES, keys::ROUTES, accounts::ROUTES, assets::ROUTES, transactions::ROUTES,
+    ];
+    subjects.into_iter().flatten()
+}
 
 impl Route {
     pub(crate) fn is_write(&self) -> bool {
@@ -158,7 +111,7 @@ impl Route {
 /// The route of a request, or else the methods that its path has.
 pub(crate) fn find(method: &Method, path: &str) -> Result<&'static Route, Vec<&'static str>> {
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
-    let mut routes = Vec::from_iter(ROUTES.iter().filter(|it| it.parameter_in(path).is_some()));
+    let mut routes = Vec::from_iter(all().filter(|it| it.parameter_in(path).is_some()));
     routes.extend(path.starts_with(PASS_THROUGH.path).then_some(&PASS_THROUGH));
     let found = routes.iter().copied().find(|it| it.method == method);
     found.ok_or_else(|| routes.iter().map(|it| it.method).collect())
@@ -167,7 +120,6 @@ pub(crate) fn find(method: &Method, path: &str) -> Result<&'static Route, Vec<&'
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::grants::Role;
 
     fn all_fields(fields: &[Field], found: &mut Vec<Field>) {
         for field in fields {
@@ -181,11 +133,11 @@ mod tests {
 
     #[test]
     fn every_write_and_no_read_names_a_signer_that_its_grant_must_cover() {
-        for route in ROUTES {
+        for route in all() {
             let mut fields = Vec::new();
             all_fields(route.parameters, &mut fields);
             all_fields(route.body.map_or(&[][..], |it| it.fields), &mut fields);
-            let signs = |it: &Field| it.is_required && matches!(it.kind, Kind::Name(Role::Signer));
+            let signs = |it: &Field| it.is_required && matches!(it.kind, Kind::Name(Signer));
             assert_eq!(fields.iter().any(signs), route.is_write(), "{}", route.label);
         }
     }
@@ -193,7 +145,7 @@ mod tests {
     #[test]
     fn the_reference_lists_every_route_with_its_action() {
         let page = include_str!("../../../../docs/reference/gateway.md");
-        for Route { method, path, action, .. } in ROUTES {
+        for Route { method, path, action, .. } in all() {
             let row = format!("| `{method} {path}` | `{}` |", action.name());
             assert!(page.contains(&row), "{row}");
         }

@@ -7,7 +7,7 @@ pub(crate) mod requests;
 use std::str::FromStr;
 
 use cairn_client::{
-    ErrorCode, PublicKey, TransactionId,
+    AssetName, ErrorCode, PublicKey, TransactionId,
     keys::parse_key,
     ledger::{
         class,
@@ -47,7 +47,9 @@ pub(crate) enum Kind {
     Name(Role),
     Address(Role),
     Id,
-    /// The id of an asset, where the request acts on all its owners.
+    /// The id of an asset, or another name for it such as `CLASS/VALUE`.
+    Asset,
+    /// The same, where the request acts on all its owners.
     WholeAsset,
     ClassName,
     /// Its scale is known only with its asset.
@@ -280,7 +282,10 @@ fn check_text(text: &str, kind: Kind) -> Result<(), String> {
             return parse_key(text).map(drop).map_err(|it| format!("is invalid: {it}"));
         }
         Kind::Word(_, words) if !words.contains(&text) => words.join(" or "),
-        Kind::Id | Kind::WholeAsset if text.parse::<TransactionId>().is_err() => {
+        Kind::Asset | Kind::WholeAsset => {
+            return text.parse::<AssetName>().map(drop).map_err(|error| error.to_string());
+        }
+        Kind::Id if text.parse::<TransactionId>().is_err() => {
             "an id of 64 hexadecimal digits".to_owned()
         }
         Kind::ClassName if !class::is_name(text) => {

@@ -11,7 +11,7 @@ use cairn_api::{
     guard::{AdmittedRequest, Exchange, Guard},
     pages::ApiError,
 };
-use cairn_client::{Client, ErrorCode};
+use cairn_client::ErrorCode;
 use cairn_telemetry::metrics::Metrics;
 use tokio::{
     sync::{Semaphore, watch},
@@ -19,14 +19,16 @@ use tokio::{
 };
 
 use crate::{
-    Accounts, browsers,
-    call::{self, IDEMPOTENCY_KEY},
+    Accounts,
+    assets::Scales,
+    browsers, call,
+    directory::Directory,
     grants::Grant,
+    keys::IDEMPOTENCY_KEY,
+    ledger::Ledger,
     rejection::Rejection,
     reply::Reply,
     routes::{self, Route},
-    scales::Scales,
-    shards::ShardCheck,
 };
 
 const OPENAPI_PATH: &str = "/v1/openapi.json";
@@ -40,11 +42,11 @@ pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// What all requests share.
 #[derive(Debug)]
 pub(crate) struct Service {
-    pub(crate) client: Client,
+    pub(crate) ledger: Ledger,
     pub(crate) accounts: Accounts,
     pub(crate) grants: Option<Vec<Grant>>,
     pub(crate) scales: Scales,
-    pub(crate) shards: ShardCheck,
+    pub(crate) directory: Directory,
     pub(crate) guard: Guard,
     pub(crate) metrics: Arc<Metrics>,
     /// A permit for each thread. A call keeps its permit also after its caller has left.

@@ -20,6 +20,7 @@ use crate::{
     outbox::{Content, Template},
     sealing::{Salting, Versions},
     sending::{checked_metadata, has_members},
+    writes::Term,
 };
 
 /// A new asset, for [`Client::create`].
@@ -232,6 +233,17 @@ impl Client {
         self.unsent(asset, issuer.public(), Some(issuer))?.prepare_new(self)
     }
 
+    /// A new asset as a step of a request, whose term replaces a random idempotency key.
+    pub(crate) fn prepare_step(
+        &self,
+        asset: &Create,
+        issuer: &SigningKey,
+        term: Option<&Term>,
+    ) -> Result<Prepared> {
+        let given = Creation { term, ..Creation::given(asset, issuer.public(), Some(issuer))? };
+        given.completed(self)?.prepare()
+    }
+
     fn unsent<'a>(
         &self,
         asset: &'a Create,
@@ -289,6 +301,7 @@ pub(crate) struct Creation<'a> {
     metadata: String,
     shares: Vec<Share>,
     key: Option<IdempotencyKey>,
+    term: Option<&'a Term>,
     protection: Protection,
     class: Option<Class>,
     /// A deterministic asset with salt.
@@ -314,6 +327,7 @@ impl<'a> Creation<'a> {
             metadata,
             shares,
             key: None,
+            term: None,
             protection,
             class: None,
             derived: None,
@@ -360,7 +374,8 @@ impl<'a> Creation<'a> {
         let has_unsalted_key = asset.is_deterministic && has_terms && !is_sealed;
         let unsalted_key = has_unsalted_key.then(|| self.key_of_fields()).transpose()?;
         // The ledger commits a body with terms once, whatever its signature is.
-        let key = match key_of(client, issuer, asset.idempotency_key.as_deref())? {
+        let own_key = key_of(client, issuer, asset.idempotency_key.as_deref())?;
+        let key = match own_key.or(self.term.map(|term| term.key)) {
             None if asset.is_deterministic => unsalted_key.filter(|_| !derives),
             // An external key cannot tell equal calls apart by their signatures.
             None if self.secret.is_some_and(SigningKey::is_external) => {
@@ -369,8 +384,9 @@ impl<'a> Creation<'a> {
             None => (has_terms || is_sealed).then(|| random_key(issuer)),
             named => named,
         };
+        let request = self.term.map(|term| &term.request).or(asset.request.as_ref());
         let metadata =
-            key.map(|key| key.add_with(asset.request.as_deref(), &metadata)).unwrap_or(metadata);
+            key.map(|key| key.add_with(request.map(String::as_str), &metadata)).unwrap_or(metadata);
         let mut made = Self { metadata, key, protection, class, ..self };
         if derives {
             let secret = made.secret.ok_or(SealingError::NeedsSecret)?;

@@ -15,6 +15,8 @@ mod client;
 mod create;
 mod derivation;
 mod digests;
+#[doc(hidden)]
+pub mod directory;
 mod erased;
 mod erasures;
 mod error;
@@ -22,6 +24,8 @@ mod escrow;
 mod exchange;
 mod files;
 mod groups;
+#[doc(hidden)]
+pub mod holds;
 pub mod http;
 mod idempotency;
 mod ledger_time;
@@ -51,6 +55,8 @@ mod stream;
 mod terms;
 mod transfer;
 mod unspent;
+#[doc(hidden)]
+pub mod writes;
 
 pub use cairn_api_types::{self as api, ErrorCode, Event, EventId, Page};
 pub use cairn_ledger::{
@@ -84,7 +90,7 @@ pub use self::{
     moves::{Move, Moved},
     names::{AssetName, InvalidAssetName, Origin},
     notice::Notice,
-    once::{NamedRequest, Write},
+    once::Write,
     pages::{Pages, Query},
     receipts::Receipt,
     records::{RecordTransaction, Update},
@@ -97,6 +103,7 @@ pub use self::{
     terms::attachment,
     transfer::Transfer,
     unspent::Unspent,
+    writes::NamedRequest,
 };
 #[doc(hidden)]
 pub use self::{

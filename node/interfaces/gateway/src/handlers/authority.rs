@@ -1,11 +1,11 @@
 //! The acts of a class's authority.
 
 use cairn_client::{
-    AuthorityAct, Client, Condition, Create, ErrorCode, FreezeTarget, PublicKey, Sent, SigningKey,
-    Subject, Write,
+    AuthorityAct, Client, Condition, Create, ErrorCode, FreezeTarget, PublicKey, Sent, Subject,
+    writes::{Change, Step},
 };
 
-use super::{Answer, TO, only};
+use super::{Answer, Outcome, Plan, TO, only};
 use crate::{
     call::{Call, amount},
     rejection::Rejection,
@@ -17,22 +17,22 @@ const FROM: [&str; 2] = ["from", "from_address"];
 /// The data of the attestation that stands for a freeze without effect.
 const NO_CHANGE: &str = r#"{"note":"a request to freeze or unfreeze has changed nothing"}"#;
 
-pub(crate) fn freeze(call: &Call<'_>) -> Answer {
+pub(crate) fn freeze(call: &Call<'_>) -> Plan {
     set_frozen(call, true)
 }
 
-pub(crate) fn unfreeze(call: &Call<'_>) -> Answer {
+pub(crate) fn unfreeze(call: &Call<'_>) -> Plan {
     set_frozen(call, false)
 }
 
-pub(crate) fn reassign(call: &Call<'_>) -> Answer {
+pub(crate) fn reassignment(call: &Call<'_>) -> Plan {
     let body = &call.body;
     let from = call.party(body, FROM)?;
     let to = Condition::Ed25519(call.party(body, TO)?);
     take(call, AuthorityAct::reassign(body.id("asset")?, from, to, body.required("reason")?))
 }
 
-pub(crate) fn withdraw(call: &Call<'_>) -> Answer {
+pub(crate) fn withdrawal(call: &Call<'_>) -> Plan {
     let body = &call.body;
     take(
         call,
@@ -44,14 +44,19 @@ pub(crate) fn withdraw(call: &Call<'_>) -> Answer {
     )
 }
 
-fn take(call: &Call<'_>, act: AuthorityAct) -> Answer {
+fn take(call: &Call<'_>, act: AuthorityAct) -> Plan {
     let (_, scale) = call.asset(&call.body)?;
     let act = act.amount(amount(&call.body, scale)?);
     let authority = call.signer(&call.body, "authority")?;
-    Ok(Reply::written(only(call.write_once(&[(Write::Act(&act), &*authority)], "")?)))
+    Ok(vec![Step::new(Change::Act(act), authority)])
 }
 
-fn set_frozen(call: &Call<'_>, frozen: bool) -> Answer {
+/// The answer to a reassignment or a withdrawal.
+pub(crate) fn taken(_: &Call<'_>, outcome: Outcome) -> Answer {
+    Ok(Reply::written(only(outcome?)))
+}
+
+fn set_frozen(call: &Call<'_>, frozen: bool) -> Plan {
     let body = &call.body;
     let owner = call.optional_party(body, ["account", "account_address"])?;
     let target = match (body.parsed("asset"), body.text("class"), owner) {
@@ -62,38 +67,37 @@ fn set_frozen(call: &Call<'_>, frozen: bool) -> Answer {
             return Err(body.rejection("asset", ErrorCode::FieldValue, why));
         }
     };
-    let write = Write::Freeze { target: &target, frozen, reason: body.required("reason")? };
+    let reason = body.required("reason")?.to_owned();
     let authority = call.signer(body, "authority")?;
-    let writes = [(write, &*authority)];
-    let mut state = Object::default().json("frozen", &frozen);
-    let mut sent = call.write_once(&writes, "")?;
-    if sent.is_empty() {
-        if !is_authority(call.client, &target, &authority.public())? {
-            let why = "is not the authority of the class";
-            return Err(body.rejection("authority", ErrorCode::AuthoritySigner, why));
-        }
-        match use_idempotency_key(call, &authority) {
-            // Another request with this key was faster, and may be a repetition that has met another state.
-            Err(used) if used.0.code == ErrorCode::IdempotencyKeyUsed => {
-                sent = call.write_once(&writes, "")?;
-            }
-            note => return Ok(Reply { sent: Vec::from_iter(note?), ..Reply::of(state) }),
-        }
+    let key = authority.public();
+    if call.client.prepare_freeze(&target, frozen, &reason, &[key])?.is_none()
+        && !is_authority(call.client, &target, &key)?
+    {
+        let why = "is not the authority of the class";
+        return Err(body.rejection("authority", ErrorCode::AuthoritySigner, why));
     }
+    // The ledger takes no freeze without effect, so an attestation gets the key. Otherwise a late repetition would undo
+    // what the authority has done since.
+    let otherwise = call.idempotency_key.map(|_| Create::new(NO_CHANGE).about(Subject::Key(key)));
+    Ok(vec![Step::new(Change::Freeze { target, frozen, reason, otherwise }, authority)])
+}
+
+pub(crate) fn frozen(call: &Call<'_>, outcome: Outcome) -> Answer {
+    freeze_state(call, true, outcome?)
+}
+
+pub(crate) fn unfrozen(call: &Call<'_>, outcome: Outcome) -> Answer {
+    freeze_state(call, false, outcome?)
+}
+
+fn freeze_state(call: &Call<'_>, frozen: bool, sent: Vec<Sent>) -> Answer {
+    let mut state = Object::default().json("frozen", &frozen);
     if let Some(written) = sent.first()
-        && (!written.resubmitted || is_freeze(call.client, written)?)
+        && is_freeze(call.client, written)?
     {
         state = state.committed(written);
     }
     Ok(Reply { sent, ..Reply::of(state) })
-}
-
-/// The ledger takes no freeze without effect, so an attestation gets the key. Otherwise a late repetition would undo
-/// what the authority has done since.
-fn use_idempotency_key(call: &Call<'_>, authority: &SigningKey) -> Result<Option<Sent>, Rejection> {
-    let Some(name) = call.named_request("") else { return Ok(None) };
-    let note = Create::new(NO_CHANGE).about(Subject::Key(authority.public()));
-    Ok(Some(call.client.create(&note.named_request(&name, authority), authority)?))
 }
 
 /// Whether the transaction of an earlier request has changed the state.

@@ -1,17 +1,18 @@
 //! Declares classes.
 
 use cairn_client::{
-    ClassDefinition, Comparison, Decimals, ErrorCode, Power, RegisterRules, Write, schema,
+    ClassDefinition, Comparison, Decimals, ErrorCode, Power, RegisterRules, schema,
+    writes::{Change, Step},
 };
 
-use super::{Answer, only};
+use super::{Answer, Outcome, Plan, only};
 use crate::{
     call::Call,
     rejection::Rejection,
     reply::{Object, Reply},
 };
 
-pub(crate) fn declare(call: &Call<'_>) -> Answer {
+pub(crate) fn declaration(call: &Call<'_>) -> Plan {
     let administrator = call.signer(&call.body, "administrator")?;
     let name = call.body.required("name")?;
     let version = call.body.parsed("version").unwrap_or(1_u32);
@@ -31,14 +32,16 @@ pub(crate) fn declare(call: &Call<'_>) -> Answer {
     };
     let class = definition(call, ClassDefinition { version, ..before })?;
     let rules = rules(call, call.client.rules_before(name, version)?)?;
-    let sent = if call.body.has("cosigner") {
-        // The ledger commits a version once, so a repetition needs no idempotency key.
-        let cosigner = call.signer(&call.body, "cosigner")?;
-        call.client.declare_register(&class, &rules, &[&administrator, &cosigner])
-    } else {
-        call.write_once(&[(Write::Class(&class, &rules), &*administrator)], "").map(only)
-    };
-    let sent = sent.map_err(|error| in_declaration(error.into(), version))?;
+    let mut step = Step::new(Change::Class(class, rules), administrator);
+    if call.body.has("cosigner") {
+        step.signers.push(call.signer(&call.body, "cosigner")?);
+    }
+    Ok(vec![step])
+}
+
+pub(crate) fn declared(call: &Call<'_>, outcome: Outcome) -> Answer {
+    let version = call.body.parsed("version").unwrap_or(1_u32);
+    let sent = only(outcome.map_err(|error| in_declaration(error.into(), version))?);
     Ok(Reply { sent: vec![sent], ..Reply::of(Object::default().committed(&sent)) })
 }
 

@@ -1,15 +1,20 @@
 //! Writes that are a CREATE: assets, further issues, records, attestations and reader keys.
 
-use cairn_client::{Create, ErrorCode, RegisterRules, SigningKey, Subject};
+use std::sync::Arc;
 
-use super::{Answer, TO};
+use cairn_client::{
+    Create, ErrorCode, RegisterRules, SigningKey, Subject,
+    writes::{Change, Step},
+};
+
+use super::{Answer, Outcome, Plan, TO, only};
 use crate::{
     call::{Call, amount, data, metadata, optional_amount},
     rejection::{NOT_POSSIBLE, Rejection},
     reply::{Object, Reply},
 };
 
-pub(crate) fn create(call: &Call<'_>) -> Answer {
+pub(crate) fn creation(call: &Call<'_>) -> Plan {
     let (asset, rules) = with_class(call)?;
     if rules.records {
         let why = "has records: create one by POST /v1/records";
@@ -19,28 +24,18 @@ pub(crate) fn create(call: &Call<'_>) -> Answer {
     let owner = call.optional_party(&call.body, TO)?.unwrap_or(issuer.public());
     let one = 10_u64.saturating_pow(rules.decimals.0.into());
     let shares = optional_amount(&call.body, rules.decimals)?.unwrap_or(one);
-    send(call, asset.to(owner, shares), &issuer)
+    plan(call, asset.to(owner, shares), issuer)
 }
 
-pub(crate) fn issue(call: &Call<'_>) -> Answer {
+pub(crate) fn issue(call: &Call<'_>) -> Plan {
     let (asset, scale) = call.asset(&call.body)?;
     let issuer = call.signer(&call.body, "issuer")?;
     let owner = call.optional_party(&call.body, TO)?.unwrap_or(issuer.public());
-    send(call, Create::issue(asset).to(owner, amount(&call.body, scale)?), &issuer)
-}
-
-pub(crate) fn create_record(call: &Call<'_>) -> Answer {
-    let (record, rules) = with_class(call)?;
-    if !rules.records {
-        let why = "was not declared with `records`, so its assets never change";
-        return Err(call.body.rejection("class", ErrorCode::FieldValue, why));
-    }
-    let owner = call.signer(&call.body, "owner")?;
-    Ok(Reply { revision: Some(1), ..send(call, record, &owner)? })
+    plan(call, Create::issue(asset).to(owner, amount(&call.body, scale)?), issuer)
 }
 
 /// Each request is a further attestation, because equal events can happen twice.
-pub(crate) fn attest(call: &Call<'_>) -> Answer {
+pub(crate) fn attestation(call: &Call<'_>) -> Plan {
     let party = call.optional_party(&call.body, ["about", "about_address"])?;
     let subject = match (call.body.parsed("about_asset"), party) {
         (Some(asset), None) => Subject::Asset(asset),
@@ -51,7 +46,7 @@ pub(crate) fn attest(call: &Call<'_>) -> Answer {
         }
     };
     let issuer = call.signer(&call.body, "issuer")?;
-    send(call, with_class(call)?.0.about(subject), &issuer)
+    plan(call, with_class(call)?.0.about(subject), issuer)
 }
 
 pub(crate) fn publish_reader_key(call: &Call<'_>) -> Answer {
@@ -68,7 +63,7 @@ pub(crate) fn publish_reader_key(call: &Call<'_>) -> Answer {
 }
 
 /// The data under its class, and those rules of the class that no version changes.
-fn with_class(call: &Call<'_>) -> Result<(Create, RegisterRules), Rejection> {
+pub(super) fn with_class(call: &Call<'_>) -> Result<(Create, RegisterRules), Rejection> {
     let content = Create::new(data(&call.body));
     Ok(match call.body.text("class") {
         Some(name) => (content.class(name), call.client.register_rules(name, 1)?),
@@ -76,22 +71,17 @@ fn with_class(call: &Call<'_>) -> Result<(Create, RegisterRules), Rejection> {
     })
 }
 
-fn send(call: &Call<'_>, content: Create, issuer: &SigningKey) -> Answer {
-    let mut content = content.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
-    if let Some(name) = call.named_request("") {
-        content = content.named_request(&name, issuer);
-    }
-    let sent = match call.client.create(&content, issuer) {
-        // The validator that was asked for the key may have lagged.
-        Err(error) if error.code() == Some(&ErrorCode::IdempotencyKeyUsed) => {
-            call.client.current_height()?;
-            call.client.create(&content, issuer)?
-        }
+pub(super) fn plan(call: &Call<'_>, content: Create, issuer: Arc<SigningKey>) -> Plan {
+    let content = content.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
+    Ok(vec![Step::new(Change::Create(content), issuer)])
+}
+
+pub(crate) fn created(call: &Call<'_>, outcome: Outcome) -> Answer {
+    match outcome {
         Err(error) if error.code() == Some(&ErrorCode::ClassIssuer) => {
             let field = if call.body.has("owner") { "owner" } else { "issuer" };
-            return Err(Rejection::at(field, ErrorCode::ClassIssuer, "is no issuer of the class"));
+            Err(Rejection::at(field, ErrorCode::ClassIssuer, "is no issuer of the class"))
         }
-        outcome => outcome?,
-    };
-    Ok(Reply::written(sent))
+        outcome => Ok(Reply::written(only(outcome?))),
+    }
 }

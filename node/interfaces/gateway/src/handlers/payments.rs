@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use cairn_client::{
-    Decimals, Error, ErrorCode, PaymentError, Reversal, Sent, SigningKey, TransactionId, Transfer,
-    Write, ledger::limits::GROUP_MEMBERS_MAX,
+    Decimals, Error, ErrorCode, PaymentError, SigningKey, TransactionId, Transfer,
+    ledger::limits::GROUP_MEMBERS_MAX,
+    writes::{Change, Step},
 };
 
-use super::{Answer, TO};
+use super::{Answer, Outcome, Plan, TO, only};
 use crate::{
     call::{Call, amount, metadata},
     rejection::Rejection,
@@ -40,15 +41,8 @@ impl<'a> Payment<'a> {
         })
     }
 
-    pub(super) fn send(self, call: &Call<'_>) -> Result<Sent, Rejection> {
-        let transfer = match call.named_request("") {
-            Some(name) => self.transfer.named_request(&name, &self.payer),
-            None => self.transfer,
-        };
-        call.client.transfer(&transfer, &[&self.payer]).map_err(|error| match error {
-            Error::NotFound(_) => Rejection::from(error).blaming(&self.fields.path("asset")),
-            error => Rejection::in_scale(error, self.scale),
-        })
+    pub(super) fn step(self) -> Step {
+        Step::new(Change::Transfer(self.transfer), self.payer)
     }
 
     fn add_recipient(&mut self, call: &Call<'_>, fields: &Fields<'_>) -> Result<(), Rejection> {
@@ -68,38 +62,48 @@ impl<'a> Payment<'a> {
     }
 }
 
-pub(crate) fn transfer(call: &Call<'_>) -> Answer {
+pub(crate) fn transfer(call: &Call<'_>) -> Plan {
     let mut payment = Payment::of(call, &call.body)?;
     payment.add_recipient(call, &call.body)?;
-    payment.send(call).map(Reply::written)
+    Ok(vec![payment.step()])
 }
 
-/// The payment names its reversal, so `Idempotency-Key` adds nothing.
-pub(crate) fn reverse(call: &Call<'_>) -> Answer {
-    let payment = call.body.id("transaction_id")?;
-    let receiver = call.signer(&call.body, "by")?;
-    let reversal = Reversal::of(payment).receiver(receiver.public());
-    let reversal = reversal.metadata(metadata(&call.body)?);
-    let sent = call.client.reverse(&reversal, &[&receiver]).map_err(|error| {
-        let scale = || call.scale(&call.client.transaction(&payment)?.asset());
-        match error {
-            Error::Payment(_) => Rejection::in_scale(error, scale().unwrap_or_default()),
-            error => Rejection::from(error).blaming("transaction_id"),
-        }
-    })?;
-    Ok(Reply::written(sent))
-}
-
-pub(crate) fn retire(call: &Call<'_>) -> Answer {
+pub(crate) fn retirement(call: &Call<'_>) -> Plan {
     let mut payment = Payment::of(call, &call.body)?;
     payment.transfer =
         payment.transfer.retire(payment.payer.public(), amount(&call.body, payment.scale)?);
-    payment.send(call).map(Reply::written)
+    Ok(vec![payment.step()])
+}
+
+/// The answer to a transfer, a hold or a retirement.
+pub(crate) fn paid(call: &Call<'_>, outcome: Outcome) -> Answer {
+    match outcome {
+        Ok(sent) => Ok(Reply::written(only(sent))),
+        Err(error @ Error::NotFound(_)) => Err(Rejection::from(error).blaming("asset")),
+        Err(error @ Error::Payment(_)) => {
+            Err(Rejection::in_scale(error, call.asset(&call.body)?.1))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+pub(crate) fn transfer_group(call: &Call<'_>) -> Plan {
+    Ok(group(call)?.0.into_iter().map(Payment::step).collect())
+}
+
+pub(crate) fn group_paid(call: &Call<'_>, outcome: Outcome) -> Answer {
+    let (payments, places) = group(call)?;
+    let sent = outcome.map_err(|error| match payments.iter().find(|it| it.lacks(&error)) {
+        Some(it) => Rejection::in_scale(error, it.scale).in_field(&it.fields.path("amount")),
+        None => error.into(),
+    })?;
+    let items = places.into_iter().map(|at| Object::written(&sent[at])).collect();
+    Ok(Reply { sent, ..Reply::page(items, None) })
 }
 
 /// Members of a group cannot spend each other's change, so all that one account pays of one asset is one transaction.
-pub(crate) fn transfer_group(call: &Call<'_>) -> Answer {
-    let mut payments: Vec<Payment<'_>> = Vec::new();
+fn group<'a>(call: &Call<'a>) -> Result<(Vec<Payment<'a>>, Vec<usize>), Rejection> {
+    let mut payments: Vec<Payment<'a>> = Vec::new();
     // For each transfer, the index of its payment.
     let mut places = Vec::new();
     for fields in call.body.objects("transfers") {
@@ -127,30 +131,8 @@ pub(crate) fn transfer_group(call: &Call<'_>) -> Answer {
         payments[at].add_recipient(call, &fields)?;
         places.push(at);
     }
-    let sent = match payments.len() {
-        0 => return Err(call.body.rejection("transfers", ErrorCode::FieldValue, "is empty")),
-        1 => vec![payments.remove(0).send(call).map_err(in_first_transfer)?],
-        _ => send_group(call, &payments)?,
-    };
-    let items = places.into_iter().map(|at| Object::written(&sent[at])).collect();
-    Ok(Reply { sent, ..Reply::page(items, None) })
-}
-
-fn send_group(call: &Call<'_>, payments: &[Payment<'_>]) -> Result<Vec<Sent>, Rejection> {
-    call.request.charge(payments.len() - 1)?;
-    let writes =
-        Vec::from_iter(payments.iter().map(|it| (Write::Transfer(&it.transfer), &*it.payer)));
-    call.write_once(&writes, "").map_err(|error| {
-        match payments.iter().find(|it| it.lacks(&error)) {
-            Some(it) => Rejection::in_scale(error, it.scale).in_field(&it.fields.path("amount")),
-            None => error.into(),
-        }
-    })
-}
-
-fn in_first_transfer(rejection: Rejection) -> Rejection {
-    match rejection.0.field.as_deref() {
-        Some("amount") => rejection.in_field("transfers[0].amount"),
-        _ => rejection,
+    if payments.is_empty() {
+        return Err(call.body.rejection("transfers", ErrorCode::FieldValue, "is empty"));
     }
+    Ok((payments, places))
 }

@@ -1,9 +1,12 @@
 //! Reads, updates and deletes records.
 
-use axum::http::header;
-use cairn_client::{ErrorCode, SigningKey, Update, Write, api::registers::Record};
+use cairn_client::{
+    ErrorCode, Update,
+    api::registers::Record,
+    writes::{Change, Step},
+};
 
-use super::{Answer, only, opening::opened, reads::first_page};
+use super::{Answer, Outcome, Plan, creations, first_page, only, opening::opened};
 use crate::{
     call::{Call, data, metadata},
     rejection::{PRECONDITION_REQUIRED, Rejection},
@@ -25,19 +28,48 @@ pub(crate) fn revisions(call: &Call<'_>) -> Answer {
     Ok(Reply::page(items, page.next_cursor))
 }
 
-pub(crate) fn update(call: &Call<'_>) -> Answer {
-    let replaced = replaced_revision(call)?;
-    let update = Update::new(call.parameters.id("id")?, replaced, data(&call.body));
-    let update = update.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
-    let keeps_version = call.body.boolean("keep_version") == Some(true);
-    let update = if keeps_version { update.keep_version() } else { update };
-    send(call, &update, replaced, &*call.signer(&call.body, "owner")?)
+pub(crate) fn creation(call: &Call<'_>) -> Plan {
+    let (record, rules) = creations::with_class(call)?;
+    if !rules.records {
+        let why = "was not declared with `records`, so its assets never change";
+        return Err(call.body.rejection("class", ErrorCode::FieldValue, why));
+    }
+    let owner = call.signer(&call.body, "owner")?;
+    creations::plan(call, record, owner)
 }
 
-pub(crate) fn delete(call: &Call<'_>) -> Answer {
-    let replaced = replaced_revision(call)?;
-    let deletion = Update::deletion(call.parameters.id("id")?, replaced);
-    send(call, &deletion, replaced, &*call.signer(&call.parameters, "owner")?)
+pub(crate) fn created(call: &Call<'_>, outcome: Outcome) -> Answer {
+    Ok(Reply { revision: Some(1), ..creations::created(call, outcome)? })
+}
+
+pub(crate) fn update(call: &Call<'_>) -> Plan {
+    Ok(vec![Step::new(Change::Update(revision(call)?), call.signer(&call.body, "owner")?)])
+}
+
+pub(crate) fn updated(call: &Call<'_>, outcome: Outcome) -> Answer {
+    revised(call, &revision(call)?, outcome)
+}
+
+fn revision(call: &Call<'_>) -> Result<Update, Rejection> {
+    let update = Update::new(call.parameters.id("id")?, replaced_revision(call)?, data(&call.body));
+    let update = update.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
+    let keeps_version = call.body.boolean("keep_version") == Some(true);
+    Ok(if keeps_version { update.keep_version() } else { update })
+}
+
+pub(crate) fn deletion(call: &Call<'_>) -> Plan {
+    let deletion = Update::deletion(call.parameters.id("id")?, replaced_revision(call)?);
+    Ok(vec![Step::new(Change::Update(deletion), call.signer(&call.parameters, "owner")?)])
+}
+
+pub(crate) fn deleted(call: &Call<'_>, outcome: Outcome) -> Answer {
+    revised(call, &Update::deletion(call.parameters.id("id")?, replaced_revision(call)?), outcome)
+}
+
+/// What belongs to a request besides its parameters and its body.
+pub(crate) fn condition(call: &Call<'_>) -> String {
+    let replaced = call.route.is_conditional().then(|| replaced_revision(call).ok()).flatten();
+    replaced.map(|revision| revision.to_string()).unwrap_or_default()
 }
 
 /// A repetition changes nothing, so `Idempotency-Key` adds nothing.
@@ -50,9 +82,9 @@ pub(crate) fn accept(call: &Call<'_>) -> Answer {
     Ok(Reply { sent, ..Reply::of(answer) })
 }
 
-fn send(call: &Call<'_>, update: &Update, replaced: u32, owner: &SigningKey) -> Answer {
-    let sent = call.write_once(&[(Write::Update(update), owner)], &replaced.to_string());
-    let sent = sent.map_err(|error| match Rejection::from(error) {
+fn revised(call: &Call<'_>, update: &Update, outcome: Outcome) -> Answer {
+    let replaced = replaced_revision(call)?;
+    let sent = outcome.map_err(|error| match Rejection::from(error) {
         // The rival of an update is another revision, or a new owner.
         stale if matches!(stale.0.code, ErrorCode::RevisionConflict | ErrorCode::DoubleSpend) => {
             let why = "is not the `ETag` of the record any more: read it again";
@@ -84,8 +116,8 @@ fn warnings(call: &Call<'_>, update: &Update, replaced: u32) -> Vec<String> {
 
 /// A proxy that compresses answers makes their tags weak, so those count too. `*` does not: it would allow a lost update.
 fn replaced_revision(call: &Call<'_>) -> Result<u32, Rejection> {
-    let mut values = call.request.head.headers.get_all(header::IF_MATCH).iter();
-    let tag = values.next().filter(|_| values.next().is_none()).and_then(|it| it.to_str().ok());
+    let mut values = call.if_match.iter().copied();
+    let tag = values.next().filter(|_| values.next().is_none());
     let number =
         tag.and_then(|it| it.trim().trim_start_matches("W/").trim_matches('"').parse().ok());
     number.ok_or_else(|| {

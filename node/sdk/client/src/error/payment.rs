@@ -103,6 +103,14 @@ pub enum PaymentError {
         /// How it differs.
         difference: Difference,
     },
+    /// The idempotency key was closed by this transaction.
+    #[error(
+        "this idempotency key was closed by transaction {0}, so nothing is ever written under it"
+    )]
+    IdempotencyKeyClosed(TransactionId),
+    /// The caller no longer waits for the request.
+    #[error("the request has ended, and nothing was written")]
+    RequestEnded,
     /// This transaction has made the payment that was to be prepared.
     #[error("this payment is committed already: transaction {0}")]
     AlreadyCommitted(TransactionId),

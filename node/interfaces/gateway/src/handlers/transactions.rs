@@ -1,19 +1,16 @@
-//! Reads of accounts, assets and transactions, and those that pass through to API v2.
+//! Reads of transactions, and those that pass through to API v2.
 
-use cairn_base::clock;
 use cairn_client::{
-    Decimals, Error, ErrorCode, NotFound, Page, Pages, PublicKey, Query,
-    api::{Step, TransactionStatus, accounts::BalanceEntry},
-    keys::address_of,
+    Decimals, Error, ErrorCode, NotFound, Page, PublicKey, Query,
+    api::{Step, TransactionStatus},
     ledger::{
         json::{self, Strictness, Value},
         terms::Terms,
     },
 };
 use percent_encoding::percent_decode_str;
-use serde::de::DeserializeOwned;
 
-use super::{Answer, opening::opened, records};
+use super::{Answer, first_page, opening::opened};
 use crate::{
     call::Call,
     rejection::Rejection,
@@ -23,88 +20,6 @@ use crate::{
 
 /// The routes of API v2 that answer with no JSON document.
 const NOT_PASSED: [&str; 3] = ["docs", "feed", "stream"];
-
-pub(super) fn first_page<T: DeserializeOwned>(mut pages: Pages<T>) -> Result<Page<T>, Rejection> {
-    Ok(pages.next().expect("every list has a page")?)
-}
-
-pub(super) fn has_passed(unix_ms: Option<u64>) -> bool {
-    unix_ms.is_some_and(|it| it <= clock::unix_ms())
-}
-
-pub(crate) fn account(call: &Call<'_>) -> Answer {
-    let name = call.parameters.required("name")?;
-    let key = call.account()?;
-    let account = Object::default().text("name", &name).text("address", &address_of(&key));
-    Ok(Reply::of(account.text("public_key", &key)))
-}
-
-pub(crate) fn balances(call: &Call<'_>) -> Answer {
-    let path = format!("/api/v2/accounts/{}/balances", call.account()?);
-    let page: Page<BalanceEntry> = first_page(call.client.pages(&path, call.current_query()?))?;
-    let item = |entry: &BalanceEntry| {
-        let amounts = entry.balance.amounts;
-        let scale = entry.decimals;
-        let unless_zero = |shares: i128| (shares != 0).then(|| scale.text(shares));
-        Object::default()
-            .text("asset_id", &entry.balance.asset_id)
-            .text("amount", &scale.text(amounts.own))
-            .optional_text("held", unless_zero(amounts.escrow_out))
-            .optional_text("incoming", unless_zero(amounts.escrow_in))
-            .optional_text("joint", unless_zero(amounts.joint))
-            .flag("frozen", entry.frozen_by.is_some())
-            .flag("expired", has_passed(entry.expires_ms))
-    };
-    Ok(Reply::page(page.items.iter().map(item).collect(), page.next_cursor))
-}
-
-pub(crate) fn statement(call: &Call<'_>) -> Answer {
-    let page = first_page(call.client.statement_entries(&call.account()?, call.current_query()?))?;
-    let mut items = Vec::new();
-    for entry in &page.items {
-        let movement = &entry.movement;
-        let metadata = entry.metadata.as_deref().map(|it| it.get());
-        let item = Object::default()
-            .text("transaction_id", &movement.transaction_id)
-            .text("asset_id", &movement.asset_id)
-            .json("height", &movement.decided.height)
-            .time("time", movement.decided.time_ms)
-            .text("kind", &entry.kind_name())
-            .text("amount", &entry.decimals.text(movement.net.own))
-            .text("balance", &entry.decimals.text(movement.balance.own))
-            .addresses("counterparties", &movement.counterparties)
-            .optional_json(
-                "metadata",
-                opened(call, &movement.transaction_id, "metadata", metadata)?,
-            )
-            .flag("erased", entry.erased.is_some());
-        items.push(item);
-    }
-    Ok(Reply::page(items, page.next_cursor))
-}
-
-pub(crate) fn asset(call: &Call<'_>) -> Answer {
-    call.client.current_height()?;
-    let origin = call.client.origin(&call.parameters.id("id")?)?;
-    let state = call.client.asset_state(&origin.id)?;
-    let (data, is_erased) = if state.revision > Some(1) {
-        let last = call.client.record(&origin.id)?;
-        (records::data_of(call, &last)?, last.erased.is_some())
-    } else {
-        (opened(call, &origin.id, "data", Some(&origin.data))?, origin.erasure.is_some())
-    };
-    let asset = Object::default()
-        .text("asset_id", &origin.id)
-        .optional_text("class", origin.class.map(|it| it.name))
-        .json("decimals", &call.scale(&origin.id)?.0)
-        .optional_json("data", data)
-        .flag("deleted", state.deleted)
-        .flag("frozen", state.frozen_by.is_some())
-        .flag("withdrawn", state.withdrawn_by.is_some())
-        .flag("expired", has_passed(state.expires_ms))
-        .flag("erased", is_erased);
-    Ok(Reply::of(asset))
-}
 
 pub(crate) fn history(call: &Call<'_>) -> Answer {
     let asset = call.parameters.id("id")?;
@@ -139,8 +54,9 @@ pub(crate) fn history(call: &Call<'_>) -> Answer {
 
 pub(crate) fn transaction(call: &Call<'_>) -> Answer {
     let id = call.parameters.id("id")?;
-    call.client.current_height()?;
-    let report = call.client.report(&id)?.ok_or(Error::NotFound(NotFound::Transaction(id)))?;
+    call.ledger.catch_up()?;
+    let shard = call.ledger.having(&id)?;
+    let report = shard.report(&id)?.ok_or(Error::NotFound(NotFound::Transaction(id)))?;
     let height = match (report.status, report.height, report.reason) {
         (TransactionStatus::Committed, Some(height), _) => height,
         (TransactionStatus::Refused, _, Some(reason)) => {
@@ -149,7 +65,7 @@ pub(crate) fn transaction(call: &Call<'_>) -> Answer {
         }
         _ => return Err(Error::NotFound(NotFound::Pending(id)).into()),
     };
-    let found = call.client.transaction(&id)?;
+    let found = shard.transaction(&id)?;
     let has_scale = found.terms().is_none_or(Terms::has_shares);
     let scale = match call.scale(&found.asset()) {
         // The revocation of an attestation, and an election, concern no asset.
@@ -166,7 +82,7 @@ pub(crate) fn transaction(call: &Call<'_>) -> Answer {
     let metadata = whole.get("metadata").map(text_of);
     let shown = Object::default()
         .text("transaction_id", &id)
-        .text("asset_id", &found.asset())
+        .text("asset_id", &call.ledger.id_at_home(&found.asset())?)
         .text("operation", &found.operation().name())
         .json("height", &height)
         .addresses("signers", &distinct(signers))

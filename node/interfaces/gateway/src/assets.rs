@@ -3,8 +3,10 @@
 use std::{collections::HashMap, time::Duration};
 
 use cairn_base::clock::Stopwatch;
-use cairn_client::{Client, Decimals, Result, TransactionId};
+use cairn_client::{Client, Decimals, TransactionId};
 use parking_lot::Mutex;
+
+use crate::{call::Call, rejection::Rejection, schema::Fields};
 
 const REMEMBERED_MAX: usize = 10_000;
 
@@ -15,7 +17,11 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 pub(crate) struct Scales(Mutex<HashMap<TransactionId, (Decimals, Stopwatch)>>);
 
 impl Scales {
-    pub(crate) fn of(&self, client: &Client, asset: &TransactionId) -> Result<Decimals> {
+    pub(crate) fn of(
+        &self,
+        client: &Client,
+        asset: &TransactionId,
+    ) -> cairn_client::Result<Decimals> {
         if let Some((scale, since)) = self.0.lock().get(asset)
             && since.elapsed() < REMEMBERED_FOR
         {
@@ -28,5 +34,20 @@ impl Scales {
         }
         known.insert(*asset, (scale, Stopwatch::start()));
         Ok(scale)
+    }
+}
+
+impl Call<'_> {
+    pub(crate) fn scale(&self, asset: &TransactionId) -> Result<Decimals, Rejection> {
+        Ok(self.service.scales.of(self.ledger.home(asset)?, asset)?)
+    }
+
+    /// The field `asset`, and its scale.
+    pub(crate) fn asset(
+        &self,
+        fields: &Fields<'_>,
+    ) -> Result<(TransactionId, Decimals), Rejection> {
+        let asset = fields.id("asset")?;
+        Ok((asset, self.scale(&asset).map_err(|it| it.blaming(&fields.path("asset")))?))
     }
 }

@@ -1,0 +1,1 @@
+//! Closes idempotency keys.

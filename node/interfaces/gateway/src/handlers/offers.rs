@@ -1,0 +1,1 @@
+//! Makes, reviews and countersigns lists with other parties.

@@ -1,0 +1,55 @@
+//! The acts of a class's authority.
+
+use super::*;
+use crate::handlers::authority;
+
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/freeze", path: "/v1/freezes", summary: "Stop an asset or an owner from paying",
+        action: Action::Authority, body: Some(&FREEZE), answer: Object(&FREEZE_STATE),
+        handler: Write { plan: authority::freeze, answer: authority::frozen }, ..POST },
+    Route { label: "gateway/unfreeze", path: "/v1/unfreezes", summary: "End a freeze",
+        action: Action::Authority, body: Some(&FREEZE), answer: Object(&FREEZE_STATE),
+        handler: Write { plan: authority::unfreeze, answer: authority::unfrozen }, ..POST },
+    Route { label: "gateway/reassign", path: "/v1/reassignments", summary: "Give an owner's shares to another, as the authority",
+        action: Action::Authority, body: Some(&REASSIGN),
+        handler: Write { plan: authority::reassignment, answer: authority::taken }, ..POST },
+    Route { label: "gateway/withdraw", path: "/v1/withdrawals", summary: "Retire an owner's shares, as the authority",
+        action: Action::Authority, body: Some(&WITHDRAW),
+        handler: Write { plan: authority::withdrawal, answer: authority::taken }, ..POST },
+];
+
+const AUTHORITY: Field =
+    required("authority", Name(Signer), "The account that is the authority of the class");
+
+const REASON: Field = required("reason", Text, "The reason, which is published");
+
+const TAKEN_FROM: Field = optional("from", Name(Holder), "The account that loses the shares");
+
+const TAKEN_FROM_ADDRESS: Field = optional("from_address", Address(Holder), "In place of `from`");
+
+#[rustfmt::skip]
+const FREEZE: Schema = Schema { name: "FreezeRequest", fields: &[
+    AUTHORITY, REASON,
+    optional("asset",           WholeAsset,      "An asset, whoever owns it"),
+    optional("class",           ClassName,       "In place of `asset`: all that one owner has of this class"),
+    optional("account",         Name(Holder),    "With `class`: that owner"),
+    optional("account_address", Address(Holder), "In place of `account`"),
+]};
+
+const REASSIGN: Schema = Schema {
+    name: "ReassignRequest",
+    fields: &[AUTHORITY, ASSET, TAKEN_FROM, TAKEN_FROM_ADDRESS, TO, TO_ADDRESS, AMOUNT, REASON],
+};
+
+const WITHDRAW: Schema = Schema {
+    name: "WithdrawRequest",
+    fields: &[AUTHORITY, ASSET, TAKEN_FROM, TAKEN_FROM_ADDRESS, AMOUNT, REASON],
+};
+
+#[rustfmt::skip]
+const FREEZE_STATE: Schema = Schema { name: "FreezeState", fields: &[
+    required("frozen",         Boolean, "The state that was asked for"),
+    optional("transaction_id", Id,      "Left out if that was the state already"),
+    optional("height",         NUMBER,  "The block that has committed it"),
+]};

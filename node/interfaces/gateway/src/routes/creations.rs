@@ -1,0 +1,48 @@
+//! Assets, further issues, attestations and reader keys.
+
+use super::*;
+use crate::handlers::creations;
+
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/createAsset", path: "/v1/assets", summary: "Create an asset",
+        action: Action::Create, body: Some(&CREATE),
+        handler: Write { plan: creations::creation, answer: creations::created }, ..POST },
+    Route { label: "gateway/issue", path: "/v1/issues", summary: "Issue more of an asset whose class is reissuable",
+        action: Action::Issue, body: Some(&ISSUE),
+        handler: Write { plan: creations::issue, answer: creations::created }, ..POST },
+    Route { label: "gateway/attest", path: "/v1/attestations", summary: "Add a signed claim or event about an asset or a party",
+        action: Action::Attest, body: Some(&ATTEST),
+        handler: Write { plan: creations::attestation, answer: creations::created }, ..POST },
+    Route { label: "gateway/publishReaderKey", path: "/v1/accounts/{name}/reader-key", summary: "Let fields be sealed for an account",
+        action: Action::Unseal, parameters: &[SIGNING_ACCOUNT], body: Some(&EMPTY),
+        answer: Object(&READER_KEY), handler: Direct(creations::publish_reader_key), ..POST },
+];
+
+#[rustfmt::skip]
+const CREATE: Schema = Schema { name: "CreateRequest", fields: &[
+    ISSUER, DATA,
+    optional("amount", Amount,    "The amount, in the decimals of the class; by default 1"),
+    optional("class",  ClassName, "The class. Without one, no more can be issued"),
+    TO, TO_ADDRESS, METADATA, SEAL_FIELDS,
+]};
+
+const ISSUE: Schema = Schema {
+    name: "IssueRequest",
+    fields: &[ASSET, ISSUER, AMOUNT, TO, TO_ADDRESS, METADATA, SEAL_FIELDS],
+};
+
+#[rustfmt::skip]
+const ATTEST: Schema = Schema { name: "AttestRequest", fields: &[
+    ISSUER,
+    optional("about_asset",   Id,                 "The asset that it is about"),
+    optional("about",         Name(Recipient),    "In place of `about_asset`: an account"),
+    optional("about_address", Address(Recipient), "In place of `about_asset`: another party"),
+    DATA,
+    optional("class",         ClassName,          "The class of the attestation"),
+    METADATA, SEAL_FIELDS,
+]};
+
+const EMPTY: Schema = Schema { name: "ReaderKeyRequest", fields: &[] };
+
+const READER_KEY: Schema = Schema { name: "ReaderKeyPublished", fields: &[TRANSACTION_ID] };

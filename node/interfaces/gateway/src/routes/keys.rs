@@ -1,0 +1,5 @@
+//! Idempotency keys.
+
+use super::*;
+
+pub(super) static ROUTES: &[Route] = &[];

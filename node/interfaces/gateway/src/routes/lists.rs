@@ -1,0 +1,5 @@
+//! Lists of writes.
+
+use super::*;
+
+pub(super) static ROUTES: &[Route] = &[];

@@ -1,0 +1,5 @@
+//! Lists that another party countersigns.
+
+use super::*;
+
+pub(super) static ROUTES: &[Route] = &[];

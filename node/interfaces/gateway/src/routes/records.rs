@@ -1,0 +1,72 @@
+//! Records.
+
+use super::*;
+use crate::handlers::records;
+
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/createRecord", path: "/v1/records", summary: "Create a record",
+        action: Action::Record, body: Some(&RECORD),
+        handler: Write { plan: records::creation, answer: records::created }, ..POST },
+    Route { label: "gateway/getRecord", path: "/v1/records/{id}", summary: "The last revision of a record, with its `ETag`",
+        parameters: &[ID, READER], answer: Object(&REVISION), handler: Direct(records::get), ..GET },
+    Route { label: "gateway/updateRecord", method: "PUT", path: "/v1/records/{id}", summary: "Replace the whole data of a record",
+        action: Action::Record, parameters: &[ID], body: Some(&UPDATE),
+        handler: Write { plan: records::update, answer: records::updated }, ..POST },
+    Route { label: "gateway/deleteRecord", method: "DELETE", path: "/v1/records/{id}", summary: "Delete a record. Its revisions stay",
+        action: Action::Record, parameters: &[ID, RECORD_OWNER],
+        handler: Write { plan: records::deletion, answer: records::deleted }, ..POST },
+    Route { label: "gateway/acceptRules", path: "/v1/records/{id}/accept", summary: "Put a record under the editors and the authority that its class has now",
+        action: Action::Record, parameters: &[ID], body: Some(&ACCEPTANCE), answer: Object(&ACCEPTED),
+        handler: Direct(records::accept), ..POST },
+    Route { label: "gateway/listRevisions", path: "/v1/records/{id}/revisions", summary: "The revisions of a record, oldest first",
+        parameters: &[ID, READER, LIMIT, CURSOR], answer: Object(&RECORD_PAGE), handler: Direct(records::revisions), ..GET },
+];
+
+const OWNER: Field = required(
+    "owner",
+    Name(Signer),
+    "The account that owns the record. If the record has editors, one of them changes it",
+);
+
+const RECORD: Schema = Schema {
+    name: "RecordRequest",
+    fields: &[
+        required("class", ClassName, "A class with `records`"),
+        OWNER,
+        DATA,
+        METADATA,
+        SEAL_FIELDS,
+    ],
+};
+
+#[rustfmt::skip]
+const UPDATE: Schema = Schema { name: "UpdateRequest", fields: &[
+    OWNER, DATA,
+    optional("keep_version", Boolean, "Obey the schemas of the record's own version of its class, and not the current ones"),
+    METADATA, SEAL_FIELDS,
+]};
+
+const ACCEPTANCE: Schema = Schema { name: "AcceptanceRequest", fields: &[OWNER] };
+
+const RECORD_OWNER: Field = OWNER;
+
+#[rustfmt::skip]
+const ACCEPTED: Schema = Schema { name: "Accepted", fields: &[
+    required("version",        NUMBER, "The version of its class whose powers apply to the record"),
+    optional("transaction_id", Id,     "Left out if they applied already"),
+    optional("height",         NUMBER, "The block that has committed it"),
+]};
+
+#[rustfmt::skip]
+const REVISION: Schema = Schema { name: "Record", fields: &[
+    required("id",       Id,       "The record"),
+    required("revision", NUMBER,   "The number of the revision, from 1. In quotes it is the `ETag`"),
+    optional("data",     FreeForm, "The whole data; left out after a deletion or an erasure"),
+    required("deleted",  Boolean,  "Whether this revision deletes the record"),
+    required("signers",  TEXTS,    "The addresses that have written this revision"),
+    TRANSACTION_ID, HEIGHT, TIME, FROZEN, WITHDRAWN, ERASED,
+]};
+
+const RECORD_PAGE: Schema =
+    Schema { name: "RecordPage", fields: &[items(List(&Object(&REVISION))), NEXT] };

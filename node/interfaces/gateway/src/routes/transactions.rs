@@ -1,0 +1,36 @@
+//! Reads of transactions.
+
+use super::*;
+use crate::handlers::transactions;
+
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/getHistory", path: "/v1/assets/{id}/history", summary: "The transactions of an asset, of all accounts",
+        action: Action::Ledger, parameters: &[ID, READER, LIMIT, CURSOR], answer: Object(&TRANSACTION_PAGE),
+        handler: Direct(transactions::history), ..GET },
+    Route { label: "gateway/getTransaction", path: "/v1/transactions/{id}", summary: "A committed transaction",
+        parameters: &[ID, READER], answer: Object(&TRANSACTION), handler: Direct(transactions::transaction), ..GET },
+    Route { label: "gateway/getReceipt", path: "/v1/transactions/{id}/receipt", summary: "The proof of a transaction's outcome, for `cairn verify`",
+        parameters: &[ID], handler: Direct(transactions::receipt), ..GET },
+];
+
+#[rustfmt::skip]
+const OUTPUT: Schema = Schema { name: "Output", fields: &[
+    required("amount",    Amount,  "Its amount"),
+    required("addresses", TEXTS,   "Its owners; both parties of a hold"),
+    optional("retired",   Boolean, "True if it has left circulation"),
+]};
+
+#[rustfmt::skip]
+const TRANSACTION: Schema = Schema { name: "Transaction", fields: &[
+    TRANSACTION_ID, ASSET_ID,
+    required("operation", Text,                   "Such as `CREATE` or `TRANSFER`"),
+    HEIGHT,
+    required("signers",   TEXTS,                  "The addresses that its inputs name"),
+    required("outputs",   List(&Object(&OUTPUT)), "Who gets how much, the change included"),
+    optional("data",      FreeForm,               "The data of a creation; left out in a history"),
+    SHOWN_METADATA, ERASED,
+]};
+
+const TRANSACTION_PAGE: Schema =
+    Schema { name: "TransactionPage", fields: &[items(List(&Object(&TRANSACTION))), NEXT] };

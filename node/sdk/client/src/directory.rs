@@ -1,0 +1,1 @@
+//! The names of an organisation's accounts, which the ledger keeps encrypted.

@@ -1,0 +1,1 @@
+//! Closes an idempotency key, so that no later request can use it.

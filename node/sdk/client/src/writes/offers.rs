@@ -1,0 +1,1 @@
+//! Requests in which other parties sign some steps.

@@ -1,0 +1,1 @@
+//! Pays a payment back in parts, up to its total.

@@ -1,0 +1,119 @@
+//! One transaction of a request, and its draft.
+
+use std::sync::Arc;
+
+use super::Term;
+use crate::{
+    AuthorityAct, ClassDefinition, Client, Create, EscrowEnd, FreezeTarget, Prepared, PublicKey,
+    RegisterRules, Result, Seals, SigningKey, Transfer, Update, sending::checked_metadata,
+};
+
+/// What one transaction does.
+#[derive(Clone, Debug)]
+pub enum Change {
+    /// A version of a class.
+    Class(ClassDefinition, RegisterRules),
+    /// A new asset, record or attestation, or a further issue.
+    Create(Create),
+    /// A payment, a hold or a retirement.
+    Transfer(Transfer),
+    /// A claim or a refund.
+    EscrowEnd(EscrowEnd, Seals),
+    /// A revision of a record.
+    Update(Update),
+    /// The first transaction of a reassignment or a withdrawal.
+    Act(AuthorityAct),
+    /// A freeze or its end.
+    Freeze {
+        /// What it stops.
+        target: FreezeTarget,
+        /// `false` ends a freeze.
+        frozen: bool,
+        /// The reason, which is published.
+        reason: String,
+        /// What uses up the idempotency key if nothing has to change. Without it, the step then has no transaction.
+        otherwise: Option<Create>,
+    },
+    /// Any other transaction. It is unsigned, seals nothing, and has no idempotency key.
+    Prepared(Prepared),
+}
+
+/// A change and its keys.
+#[derive(Clone, Debug)]
+pub struct Step {
+    /// What it does.
+    pub change: Change,
+    /// At least one. The idempotency key belongs to the first.
+    pub signers: Vec<Arc<SigningKey>>,
+}
+
+impl Step {
+    /// A change that one key signs.
+    pub fn new(change: Change, signer: Arc<SigningKey>) -> Self {
+        Self { change, signers: vec![signer] }
+    }
+
+    /// The key to which its idempotency key belongs.
+    pub fn payer(&self) -> &SigningKey {
+        self.signers.first().expect("each step has a signer")
+    }
+
+    pub(crate) fn public_keys(&self) -> Vec<PublicKey> {
+        self.signers.iter().map(|key| key.public()).collect()
+    }
+
+    /// Whether its change has an idempotency key, which it keeps in place of that of its request.
+    pub(crate) fn has_own_key(&self) -> bool {
+        match &self.change {
+            Change::Create(creation) => creation.has_idempotency_key(),
+            Change::Transfer(transfer) => transfer.has_idempotency_key(),
+            _ => false,
+        }
+    }
+
+    /// Whether another transaction may do the same after this one has lost to a rival.
+    pub(crate) fn may_choose_again(&self) -> bool {
+        matches!(self.change, Change::Transfer(_) | Change::Act(_) | Change::Freeze { .. })
+    }
+
+    /// Its unsigned transaction. Envelopes are bound to the terms, so a change that can have some gets its term before
+    /// it is sealed.
+    pub(crate) fn prepare(&self, client: &Client, term: Option<&Term>) -> Result<Option<Prepared>> {
+        let signers = self.public_keys();
+        let with_term = |metadata: &str| -> Result<String> {
+            let metadata = checked_metadata(metadata)?;
+            Ok(term.map_or_else(|| metadata.to_owned(), |term| term.add_to(metadata)))
+        };
+        let create = |creation| client.prepare_step(creation, self.payer(), term).map(Some);
+        let unsealed = match &self.change {
+            Change::Create(creation) => return create(creation),
+            Change::Transfer(transfer) => {
+                let transfer = transfer.clone().metadata(with_term(&transfer.metadata)?);
+                return client.prepare_member(&transfer, signers[0]).map(Some);
+            }
+            Change::Update(update) => {
+                let update = update.clone().metadata(with_term(&update.metadata)?);
+                return client.prepare_update(&update, &signers).map(Some);
+            }
+            Change::EscrowEnd(end, seals) => {
+                let mut end = end.clone();
+                end.metadata = with_term(&end.metadata)?;
+                let draft = end.prepare(self.payer())?;
+                return end.protection(client, seals)?.apply(draft, None).map(Some);
+            }
+            Change::Class(class, rules) => client.prepare_register(class, rules, &signers)?,
+            Change::Act(act) => client.prepare_act(act, &signers)?,
+            Change::Freeze { target, frozen, reason, otherwise } => {
+                match client.prepare_freeze(target, *frozen, reason, &signers)? {
+                    Some(draft) => draft,
+                    None => return otherwise.as_ref().map_or(Ok(None), create),
+                }
+            }
+            Change::Prepared(draft) => draft.clone(),
+        };
+        Ok(Some(match term {
+            Some(term) => cairn_seal::with_terms(&unsealed, &term.add_to("null"))?,
+            None => unsealed,
+        }))
+    }
+}
