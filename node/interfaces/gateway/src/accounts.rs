@@ -1,5 +1,7 @@
 //! The names of accounts, and their keys.
 
+pub(crate) mod cache;
+
 use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc};
 
 use cairn_base::exit::{ExitCode, Failure};
@@ -7,7 +9,12 @@ use cairn_client::{PublicKey, ReaderKeys, SigningKey, keys::MasterSecret};
 use cairn_keys::member::MemberKey;
 use parking_lot::Mutex;
 
+use self::cache::Cache;
+
 const NAME_BYTES_MAX: usize = 128;
+
+/// A key and its name take less than 1 KiB.
+const DERIVED_KEYS_MAX: usize = 32_768;
 
 /// So many letters and digits in a row may be a key or an id, also one that was cut or put into lower case.
 const KEY_LIKE_FROM: usize = 40;
@@ -17,6 +24,7 @@ pub struct Accounts {
     secret: MasterSecret,
     existing: BTreeMap<String, ExistingKey>,
     readers: BTreeMap<String, ReaderKeys>,
+    derived: Cache<String, Arc<SigningKey>>,
 }
 
 /// A key file or a signer.
@@ -57,7 +65,12 @@ impl Accounts {
         reader_files: BTreeMap<String, PathBuf>,
     ) -> Result<Self, Failure> {
         key_files.keys().chain(reader_files.keys()).try_for_each(|name| checked(name))?;
-        let mut accounts = Self { secret, existing: BTreeMap::new(), readers: BTreeMap::new() };
+        let mut accounts = Self {
+            secret,
+            existing: BTreeMap::new(),
+            readers: BTreeMap::new(),
+            derived: Cache::new(DERIVED_KEYS_MAX),
+        };
         for (name, path) in key_files {
             let file = MemberKey::read(&path)?;
             accounts.existing.insert(name, ExistingKey { file, opened: Mutex::new(None) });
@@ -89,14 +102,14 @@ impl Accounts {
     pub(crate) fn public_key(&self, name: &str) -> PublicKey {
         match self.existing.get(name) {
             Some(key) => key.file.public(),
-            None => self.secret.signing_key(name).public(),
+            None => self.derived_key(name).public(),
         }
     }
 
     /// Fails if the account has a signer that is down.
     pub(crate) fn signing_key(&self, name: &str) -> Result<Arc<SigningKey>, Failure> {
         let Some(key) = self.existing.get(name) else {
-            return Ok(self.secret.signing_key(name).into());
+            return Ok(self.derived_key(name));
         };
         // The other first requests wait, because a signer can be checked only a few times a minute.
         let mut opened = key.opened.lock();
@@ -111,6 +124,14 @@ impl Accounts {
         let mut keys = self.secret.reader_keys(name);
         keys.extend(self.readers.get(name).cloned().unwrap_or_default());
         keys
+    }
+
+    fn derived_key(&self, name: &str) -> Arc<SigningKey> {
+        self.derived.get(name).unwrap_or_else(|| {
+            let key = Arc::new(self.secret.signing_key(name));
+            self.derived.insert(name.to_owned(), Arc::clone(&key));
+            key
+        })
     }
 }
 
@@ -129,6 +150,15 @@ mod tests {
     use cairn_client::keys::address_of;
 
     use super::*;
+
+    #[test]
+    fn a_key_is_derived_once() {
+        let secret = MasterSecret::generate();
+        let accounts = Accounts::open(secret.clone(), BTreeMap::new(), BTreeMap::new()).unwrap();
+        let key = accounts.signing_key("treasury").unwrap();
+        assert!(Arc::ptr_eq(&key, &accounts.signing_key("treasury").unwrap()));
+        assert_eq!(accounts.public_key("treasury"), secret.signing_key("treasury").public());
+    }
 
     #[test]
     fn a_name_has_one_spelling_and_is_no_key() {

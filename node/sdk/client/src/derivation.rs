@@ -21,9 +21,15 @@ const HARDENED: u32 = 1 << 31;
 
 /// The seed of the keys of any number of names. `Debug` shows only its fingerprint.
 #[derive(Clone)]
-pub struct MasterSecret(Seed);
+pub struct MasterSecret {
+    seed: Seed,
+    /// The beginnings of the paths, which all names share.
+    signing: ExtendedKey,
+    reading: ExtendedKey,
+}
 
 /// A private key with its chain code.
+#[derive(Clone)]
 struct ExtendedKey {
     key: [u8; 32],
     chain_code: [u8; 32],
@@ -32,27 +38,27 @@ struct ExtendedKey {
 impl MasterSecret {
     /// Makes a secret from the operating system's random numbers.
     pub fn generate() -> Self {
-        Self(Seed::generate())
+        Self::of(Seed::generate())
     }
 
     /// Reads 64 hexadecimal digits, with any white space around them.
     pub fn parse(text: &str) -> Option<Self> {
-        Seed::parse(text).map(Self)
+        Seed::parse(text).map(Self::of)
     }
 
     /// The text that [`Self::parse`] reads. Whoever has it can sign for every name.
     pub fn private_text(&self) -> String {
-        self.0.private_text()
+        self.seed.private_text()
     }
 
     /// Tells secrets apart, and does not reveal them: the first 16 hexadecimal digits of the SHA-256 of the text.
     pub fn fingerprint(&self) -> String {
-        self.0.fingerprint()
+        self.seed.fingerprint()
     }
 
     /// The signing key of a name. Names are compared byte by byte.
     pub fn signing_key(&self, name: &str) -> SigningKey {
-        self.node(SIGNING, name).first_valid_key()
+        self.signing.of_name(name).first_valid_key()
     }
 
     /// The reader key of a name. Its signing key does not reveal it.
@@ -62,14 +68,12 @@ impl MasterSecret {
 
     /// The same as the text of a file of reader keys.
     pub fn reader_text(&self, name: &str) -> String {
-        format!("cairn-reader-secret-{}\n", Hash(self.node(READING, name).key))
+        format!("cairn-reader-secret-{}\n", Hash(self.reading.of_name(name).key))
     }
 
-    fn node(&self, kind: u32, name: &str) -> ExtendedKey {
-        let hash: [u8; 32] = Sha256::digest(name).into();
-        let indexes = hash.as_chunks::<4>().0.iter().map(|word| u32::from_be_bytes(*word));
-        let branch = ExtendedKey::master(self.0.bytes()).child(PURPOSE).child(kind);
-        indexes.fold(branch, |parent, index| parent.child(index))
+    fn of(seed: Seed) -> Self {
+        let purpose = ExtendedKey::master(seed.bytes()).child(PURPOSE);
+        Self { seed, signing: purpose.child(SIGNING), reading: purpose.child(READING) }
     }
 }
 
@@ -89,6 +93,12 @@ impl ExtendedKey {
             &self.chain_code,
             &[&[0][..], &self.key, &(index | HARDENED).to_be_bytes()].concat(),
         )
+    }
+
+    fn of_name(&self, name: &str) -> Self {
+        let hash: [u8; 32] = Sha256::digest(name).into();
+        let indexes = hash.as_chunks::<4>().0.iter().map(|word| u32::from_be_bytes(*word));
+        indexes.fold(self.clone(), |parent, index| parent.child(index))
     }
 
     fn of(key: &[u8], data: &[u8]) -> Self {
@@ -130,14 +140,14 @@ mod tests {
     /// Shares would be out of reach if these changed.
     #[test]
     fn names_keep_the_keys_of_the_reference() {
-        let secret = MasterSecret(Seed(Hash(std::array::from_fn(|at| at as u8))));
+        let secret = MasterSecret::of(Seed(Hash(std::array::from_fn(|at| at as u8))));
         let page = include_str!("../../../../docs/reference/gateway.md");
         assert!(page.contains(&secret.private_text()) && page.contains(&secret.fingerprint()));
         for name in ["treasury", "customers:4711"] {
             let seed = Hash(secret.signing_key(name).seed());
             assert!(page.contains(&format!("| `{name}` | signing | `{seed}` |")), "{seed}");
         }
-        let reader = Hash(secret.node(READING, "treasury").key);
+        let reader = Hash(secret.reading.of_name("treasury").key);
         assert!(page.contains(&format!("| `treasury` | reader | `{reader}` |")), "{reader}");
     }
 
