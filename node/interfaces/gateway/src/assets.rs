@@ -1,53 +1,130 @@
-//! Remembers the decimal places of assets, so that a payment needs no request for them.
+//! Finds the asset that a field names, and its decimal places. A usual payment needs no request for either.
 
-use std::{collections::HashMap, time::Duration};
+use std::{collections::HashMap, hash::Hash, time::Duration};
 
 use cairn_base::clock::Stopwatch;
-use cairn_client::{Client, Decimals, TransactionId};
+use cairn_client::{AssetName, Decimals, Error, ErrorCode, TermsError, TransactionId};
 use parking_lot::Mutex;
 
 use crate::{call::Call, rejection::Rejection, schema::Fields};
 
 const REMEMBERED_MAX: usize = 10_000;
 
-/// A scale never changes. But it can be the word of one validator, so it is not believed for ever.
+/// A longer name is looked up each time, which bounds the memory.
+const REMEMBERED_NAME_BYTES_MAX: usize = 256;
+
+/// What is remembered never changes. But it can be the word of one validator, so it is not believed for ever.
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 
+/// The scales of assets, and the names that mean one asset for ever.
 #[derive(Debug, Default)]
-pub(crate) struct Scales(Mutex<HashMap<TransactionId, (Decimals, Stopwatch)>>);
-
-impl Scales {
-    pub(crate) fn of(
-        &self,
-        client: &Client,
-        asset: &TransactionId,
-    ) -> cairn_client::Result<Decimals> {
-        if let Some((scale, since)) = self.0.lock().get(asset)
-            && since.elapsed() < REMEMBERED_FOR
-        {
-            return Ok(*scale);
-        }
-        let scale = client.decimals(asset)?;
-        let mut known = self.0.lock();
-        if known.len() >= REMEMBERED_MAX {
-            known.clear();
-        }
-        known.insert(*asset, (scale, Stopwatch::start()));
-        Ok(scale)
-    }
+pub(crate) struct Scales {
+    scales: Remembered<TransactionId, Decimals>,
+    names: Remembered<String, TransactionId>,
 }
+
+#[derive(Debug)]
+struct Remembered<K, V>(Mutex<HashMap<K, (V, Stopwatch)>>);
 
 impl Call<'_> {
     pub(crate) fn scale(&self, asset: &TransactionId) -> Result<Decimals, Rejection> {
-        Ok(self.service.scales.of(self.ledger.home(asset)?, asset)?)
+        let scales = &self.service.scales.scales;
+        if let Some(scale) = scales.get(asset) {
+            return Ok(scale);
+        }
+        let scale = self.ledger.home(asset)?.decimals(asset)?;
+        scales.insert(*asset, scale);
+        Ok(scale)
     }
 
-    /// The field `asset`, and its scale.
+    /// The field `asset` as in [`Self::asset_id`], and its scale.
     pub(crate) fn asset(
         &self,
         fields: &Fields<'_>,
     ) -> Result<(TransactionId, Decimals), Rejection> {
-        let asset = fields.id("asset")?;
-        Ok((asset, self.scale(&asset).map_err(|it| it.blaming(&fields.path("asset")))?))
+        let asset = self.asset_id(fields, "asset")?;
+        let scale = self.scale(&asset);
+        Ok((asset, scale.map_err(|rejection| rejection.blaming(&fields.path("asset")))?))
+    }
+
+    /// The id at its home of the asset that a field or a parameter names. The answer to a write must not need it,
+    /// because the name may be gone when the request is repeated.
+    pub(crate) fn asset_id(
+        &self,
+        fields: &Fields<'_>,
+        field: &str,
+    ) -> Result<TransactionId, Rejection> {
+        let name = asset_name(fields, field)?;
+        self.resolve(&name).map_err(|error| of_name(error, &fields.path(field)))
+    }
+
+    /// The same for a record that is updated or deleted. Its name must never have meant another record.
+    pub(crate) fn record_to_change(
+        &self,
+        fields: &Fields<'_>,
+        field: &str,
+    ) -> Result<TransactionId, Rejection> {
+        let name = asset_name(fields, field)?;
+        let id = self.asset_id(fields, field)?;
+        let checked = self.ledger.home(&id)?.check_never_reused(&name, id);
+        checked.map(|()| id).map_err(|error| of_name(error, &fields.path(field)))
+    }
+
+    fn resolve(&self, name: &AssetName) -> cairn_client::Result<TransactionId> {
+        if let AssetName::Id(id) = name {
+            return self.ledger.id_at_home(id);
+        }
+        let names = &self.service.scales.names;
+        let text = name.to_string();
+        if let Some(id) = names.get(&text) {
+            return Ok(id);
+        }
+        let resolved = self.client.resolve_now(name)?;
+        if resolved.is_lasting && text.len() <= REMEMBERED_NAME_BYTES_MAX {
+            names.insert(text, resolved.id);
+        }
+        Ok(resolved.id)
+    }
+}
+
+impl<K, V> Default for Remembered<K, V> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<K: Eq + Hash, V: Copy> Remembered<K, V> {
+    fn get(&self, key: &K) -> Option<V> {
+        let (value, since) = *self.0.lock().get(key)?;
+        (since.elapsed() < REMEMBERED_FOR).then_some(value)
+    }
+
+    fn insert(&self, key: K, value: V) {
+        let mut known = self.0.lock();
+        if known.len() >= REMEMBERED_MAX {
+            known.clear();
+        }
+        known.insert(key, (value, Stopwatch::start()));
+    }
+}
+
+fn asset_name(fields: &Fields<'_>, field: &str) -> Result<AssetName, Rejection> {
+    let name = fields.required(field)?.parse::<AssetName>();
+    name.map_err(|error| fields.rejection(field, ErrorCode::FieldValue, &error.to_string()))
+}
+
+/// A name that no asset has is answered like an id that none has.
+fn of_name(error: Error, path: &str) -> Rejection {
+    use TermsError::{EmptyClass, NoUniqueField, UnknownClass, UnknownName};
+    match &error {
+        Error::Terms(cause)
+            if matches!(
+                **cause,
+                UnknownName(_) | UnknownClass(_) | EmptyClass(_) | NoUniqueField(_)
+            ) =>
+        {
+            Rejection::new(ErrorCode::NotFound, error).in_field(path)
+        }
+        _ => Rejection::from(error).blaming(path),
     }
 }

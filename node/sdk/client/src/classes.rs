@@ -174,7 +174,12 @@ impl Client {
 
     /// The same from the class's definition alone, because a node may report an outdated protocol.
     pub(crate) fn agreed_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
-        self.confirmed_rules(|node| node.defined_rules(name, Some(version)))
+        if let Some(rules) = self.remembered_agreed_rules(name, version) {
+            return Ok(rules);
+        }
+        let rules = self.confirmed_rules(|node| node.defined_rules(name, Some(version)))?;
+        self.remember_agreed_rules(name, version, &rules);
+        Ok(rules)
     }
 
     /// The rules of a register that this version of a class takes over from the version before it. They are read

@@ -29,6 +29,15 @@ pub enum AssetName {
     Unique(String, String),
 }
 
+/// The asset that a name means.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Resolved {
+    pub id: TransactionId,
+    /// Whether the name never means another asset.
+    pub is_lasting: bool,
+}
+
 /// A text is no [`AssetName`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -108,11 +117,50 @@ impl Client {
     /// # Errors
     /// [`TermsError::AmbiguousName`] if several assets have it.
     pub fn resolve(&self, name: &AssetName) -> Result<TransactionId> {
-        let (class, value) = match name {
-            AssetName::Id(id) => return Ok(*id),
-            AssetName::OnlyOf(class) => (self.current_class(class)?, None),
-            AssetName::Unique(class, value) => (self.current_class(class)?, Some(value.as_str())),
+        match name {
+            AssetName::Id(id) => Ok(*id),
+            AssetName::OnlyOf(class) => self.resolve_in(self.current_class(class)?, name, None),
+            AssetName::Unique(class, value) => {
+                self.resolve_in(self.current_class(class)?, name, Some(value))
+            }
+        }
+    }
+
+    /// The same over all shards, if there are any. It sees every block that is decided.
+    #[doc(hidden)]
+    pub fn resolve_now(&self, name: &AssetName) -> Result<Resolved> {
+        let shards = self.shards();
+        let AssetName::Unique(class, value) = name else {
+            let id = shards.map_or_else(|| self.resolve(name), |shards| shards.resolve(name))?;
+            return Ok(Resolved { id, is_lasting: matches!(name, AssetName::Id(_)) });
         };
+        let (class, home) = match &shards {
+            Some(shards) => {
+                let class = shards.current_class(class)?;
+                let home = shards.home_of_class(&class)?;
+                (class, home)
+            }
+            None => (self.current_class(class)?, self),
+        };
+        // Only a record gives up a value. Another asset can take the same value in a second field.
+        let has_records = home.agreed_rules(&class.name, class.version)?.records;
+        let is_lasting = !has_records
+            && match &class.unique[..] {
+                [field] => values_for(field, value).len() == 1,
+                _ => false,
+            };
+        if has_records {
+            home.current_height()?;
+        }
+        Ok(Resolved { id: home.resolve_in(class, name, Some(value))?, is_lasting })
+    }
+
+    fn resolve_in(
+        &self,
+        class: Class,
+        name: &AssetName,
+        value: Option<&str>,
+    ) -> Result<TransactionId> {
         if value.is_none() && !self.is_certified() {
             // An index that lags would show the first of several assets as the only one.
             self.current_height()?;
@@ -142,11 +190,17 @@ impl Client {
     /// [`TermsError::ReusedName`].
     pub fn resolve_for_change(&self, name: &AssetName) -> Result<TransactionId> {
         let id = self.resolve(name)?;
-        let AssetName::Unique(class, text) = name else { return Ok(id) };
+        self.check_never_reused(name, id).map(|()| id)
+    }
+
+    /// Fails if the name of a record has meant another one.
+    #[doc(hidden)]
+    pub fn check_never_reused(&self, name: &AssetName, id: TransactionId) -> Result<()> {
+        let AssetName::Unique(class, text) = name else { return Ok(()) };
         let class = self.current_class(class)?;
         let rules = self.listed_rules(&class)?;
         if !rules.records {
-            return Ok(id);
+            return Ok(());
         }
         let fields =
             Vec::from_iter(class.unique.iter().map(|it| UniqueField::new(it, rules.compare)));
@@ -165,7 +219,7 @@ impl Client {
                 }
             }
         }
-        Ok(id)
+        Ok(())
     }
 
     /// The class, the issuers and the data of an asset.

@@ -29,7 +29,10 @@ pub(crate) fn reassignment(call: &Call<'_>) -> Plan {
     let body = &call.body;
     let from = call.party(body, FROM)?;
     let to = Condition::Ed25519(call.party(body, TO)?);
-    take(call, AuthorityAct::reassign(body.id("asset")?, from, to, body.required("reason")?))
+    take(
+        call,
+        AuthorityAct::reassign(call.asset_id(body, "asset")?, from, to, body.required("reason")?),
+    )
 }
 
 pub(crate) fn withdrawal(call: &Call<'_>) -> Plan {
@@ -37,7 +40,7 @@ pub(crate) fn withdrawal(call: &Call<'_>) -> Plan {
     take(
         call,
         AuthorityAct::withdraw(
-            body.id("asset")?,
+            call.asset_id(body, "asset")?,
             call.party(body, FROM)?,
             body.required("reason")?,
         ),
@@ -59,8 +62,8 @@ pub(crate) fn taken(_: &Call<'_>, outcome: Outcome) -> Answer {
 fn set_frozen(call: &Call<'_>, frozen: bool) -> Plan {
     let body = &call.body;
     let owner = call.optional_party(body, ["account", "account_address"])?;
-    let target = match (body.parsed("asset"), body.text("class"), owner) {
-        (Some(asset), None, None) => FreezeTarget::Asset(asset),
+    let target = match (body.text("asset"), body.text("class"), owner) {
+        (Some(_), None, None) => FreezeTarget::Asset(call.asset_id(body, "asset")?),
         (None, Some(class), Some(owner)) => FreezeTarget::Key(class.to_owned(), owner),
         _ => {
             let why = "must be given alone, or else `class` with `account` or `account_address`";

@@ -51,7 +51,11 @@ pub(crate) fn updated(call: &Call<'_>, outcome: Outcome) -> Answer {
 }
 
 fn revision(call: &Call<'_>) -> Result<Update, Rejection> {
-    let update = Update::new(call.parameters.id("id")?, replaced_revision(call)?, data(&call.body));
+    let update = Update::new(
+        call.record_to_change(&call.parameters, "id")?,
+        replaced_revision(call)?,
+        data(&call.body),
+    );
     let update = update.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
     let keeps_version = call.body.boolean("keep_version") == Some(true);
     Ok(if keeps_version { update.keep_version() } else { update })

@@ -28,6 +28,8 @@ const REMEMBERED_MAX: usize = 10_000;
 pub(crate) struct ConfirmedClasses {
     /// By name and version. A version never changes.
     versions: BTreeMap<(String, u32), Class>,
+    /// The same for the rules of a register.
+    agreed_rules: BTreeMap<(String, u32), RegisterRules>,
     /// By asset: the name and the version of its class, which never change.
     of_assets: BTreeMap<TransactionId, Option<(String, u32)>>,
     /// By name: the current version, and the time since its confirmation.
@@ -173,6 +175,22 @@ impl Client {
             *known = ConfirmedClasses::default();
         }
         known.versions.insert((class.name.clone(), class.version), class.clone());
+    }
+
+    pub(super) fn remember_agreed_rules(&self, name: &str, version: u32, rules: &RegisterRules) {
+        let mut known = self.confirmed_classes();
+        if known.agreed_rules.len() >= REMEMBERED_MAX {
+            known.agreed_rules.clear();
+        }
+        known.agreed_rules.insert((name.to_owned(), version), rules.clone());
+    }
+
+    pub(super) fn remembered_agreed_rules(
+        &self,
+        name: &str,
+        version: u32,
+    ) -> Option<RegisterRules> {
+        self.confirmed_classes().agreed_rules.get(&(name.to_owned(), version)).cloned()
     }
 
     pub(super) fn remember_rules(&self, found: &ClassVersion) {
