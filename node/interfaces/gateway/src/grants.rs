@@ -1,6 +1,11 @@
 //! What a credential may do. One grant must permit a whole request, so two grants never add up to a third.
 
-use cairn_api::{access::Access, guard::Credential};
+mod visibility;
+
+use cairn_api::{
+    access::{Access, is_key_name},
+    guard::Credential,
+};
 use cairn_client::ErrorCode;
 use serde::Deserialize;
 
@@ -94,9 +99,7 @@ impl WrittenGrant {
     pub(crate) fn checked(self) -> Result<Grant, String> {
         let Self { key, subject, accounts, recipients, actions: names } = self;
         let credential = match (key, subject) {
-            (Some(name), None) if cairn_api::access::is_key_name(&name) && !is_api_key(&name) => {
-                Credential::Key(name)
-            }
+            (Some(name), None) => Credential::Key(checked_key_name(name)?),
             (None, Some(subject)) if !subject.is_empty() => Credential::Subject(subject),
             _ => {
                 return Err(
@@ -126,9 +129,20 @@ impl WrittenGrant {
     }
 }
 
-/// Whether somebody has pasted the key in place of its name.
-fn is_api_key(text: &str) -> bool {
-    text.starts_with("cairn_") && text.len() > 45
+/// Somebody may have pasted an API key in place of its name, so an error shows no text that can have one.
+fn checked_key_name(name: String) -> Result<String, String> {
+    let is_long = name.len() > 45;
+    if is_key_name(&name) && !(is_long && name.starts_with("cairn_")) {
+        return Ok(name);
+    }
+    if is_long && name.contains("cairn_") {
+        return Err(
+            "grants: `key` must be the name of an API key, and not the key itself".to_owned()
+        );
+    }
+    Err(format!(
+        "grants: `key` is {name:?}, but the name of an API key has 1 to 64 letters, digits, `-` and `_`"
+    ))
 }
 
 /// Logs the grants and API keys that lack each other. They are no errors, because the file of keys can still change.
@@ -306,6 +320,15 @@ mod tests {
                 [expected, true, false],
                 "{fields:?}"
             );
+        }
+    }
+
+    #[test]
+    fn an_invalid_key_is_shown_unless_it_may_be_a_secret() {
+        let secret = format!("cairn_{}", "a".repeat(43));
+        for (key, is_shown) in [("shop.", true), (&secret, false), (&format!(" {secret}"), false)] {
+            let error = grant(&format!("key = '{key}'; accounts = []; actions = []")).unwrap_err();
+            assert_eq!(error.contains(key.trim()), is_shown, "{error}");
         }
     }
 

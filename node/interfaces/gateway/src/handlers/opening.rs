@@ -21,8 +21,8 @@ pub(super) fn opened(
     if let Some(reader) = call.parameters.text("reader")
         && !Sealed::read(&whole).open(&Default::default(), &[]).is_empty()
     {
-        let mut fields =
-            call.client.open(transaction, &[], &call.service.accounts.reader_keys(reader))?;
+        let keys = call.service.accounts.reader_keys(reader);
+        let mut fields = call.ledger.having(transaction)?.open(transaction, &[], &keys)?;
         let prefix = format!("{place}.");
         fields.retain(|field| field.path.starts_with(&prefix));
         fields.iter_mut().for_each(|field| field.path.replace_range(..place.len(), "data"));

@@ -1,7 +1,7 @@
 //! Reads of transactions, and those that pass through to API v2.
 
 use cairn_client::{
-    Decimals, Error, ErrorCode, NotFound, Page, PublicKey, Query,
+    Client, Decimals, Error, ErrorCode, NotFound, Page, PublicKey, Query, TransactionId,
     api::{Step, TransactionStatus},
     ledger::{
         json::{self, Strictness, Value},
@@ -21,12 +21,20 @@ use crate::{
 /// The routes of API v2 that answer with no JSON document.
 const NOT_PASSED: [&str; 3] = ["docs", "feed", "stream"];
 
+/// The beginning of the gateway's own parameter in a query that passes through.
+const SHARD: &str = "shard=";
+
 pub(crate) fn history(call: &Call<'_>) -> Answer {
     let asset = call.parameters.id("id")?;
     let query = call.current_query()?;
     let scale = call.scale(&asset)?;
+    let shard = match call.parameters.text("shard") {
+        Some(name) => named_shard(call, name)?,
+        None => call.ledger.home(&asset)?.clone(),
+    };
+    let local = shard.shards().map_or(Ok(asset), |shards| shards.id_on(&shard, &asset))?;
     let page: Page<Step> =
-        first_page(call.client.pages(&format!("/api/v2/assets/{asset}/history"), query))?;
+        first_page(shard.pages(&format!("/api/v2/assets/{local}/history"), query))?;
     let keys = |texts: &[String]| {
         Vec::<PublicKey>::from_iter(texts.iter().filter_map(|it| it.parse().ok()))
     };
@@ -54,8 +62,7 @@ pub(crate) fn history(call: &Call<'_>) -> Answer {
 
 pub(crate) fn transaction(call: &Call<'_>) -> Answer {
     let id = call.parameters.id("id")?;
-    call.ledger.catch_up()?;
-    let shard = call.ledger.having(&id)?;
+    let shard = shard_if_permitted(call, &id)?;
     let report = shard.report(&id)?.ok_or(Error::NotFound(NotFound::Transaction(id)))?;
     let height = match (report.status, report.height, report.reason) {
         (TransactionStatus::Committed, Some(height), _) => height,
@@ -94,8 +101,10 @@ pub(crate) fn transaction(call: &Call<'_>) -> Answer {
 }
 
 pub(crate) fn receipt(call: &Call<'_>) -> Answer {
-    let query = Query::new().parameter("min_height", call.client.current_height()?);
-    passed(call, &format!("/api/v2/transactions/{}/receipt{query}", call.parameters.id("id")?))
+    let id = call.parameters.id("id")?;
+    let shard = shard_if_permitted(call, &id)?;
+    let query = Query::new().parameter("min_height", shard.seen_height());
+    passed(shard, &format!("/api/v2/transactions/{id}/receipt{query}"))
 }
 
 pub(crate) fn pass_through(call: &Call<'_>) -> Answer {
@@ -109,11 +118,45 @@ pub(crate) fn pass_through(call: &Call<'_>) -> Answer {
         let why = "this path does not pass through the gateway: ask a validator";
         return Err(Rejection::new(ErrorCode::NotFound, why));
     }
-    passed(call, uri.path_and_query().map_or(uri.path(), |it| it.as_str()))
+    let parameters = uri.query().into_iter().flat_map(|query| query.split('&'));
+    let (own, others): (Vec<_>, Vec<_>) = parameters.partition(|text| text.starts_with(SHARD));
+    let shard = match own[..] {
+        [] => call.client.clone(),
+        [only] => named_shard(call, &percent_decode_str(&only[SHARD.len()..]).decode_utf8_lossy())?,
+        _ => return Err(Rejection::at("shard", ErrorCode::ParamInvalid, "is there twice")),
+    };
+    let separator = if others.is_empty() { "" } else { "?" };
+    passed(&shard, &format!("{}{separator}{}", uri.path(), others.join("&")))
 }
 
-fn passed(call: &Call<'_>, target: &str) -> Answer {
-    let answer = call.client.get(target)?;
+/// The shard of a transaction, after it has caught up. A credential that sees only some accounts gets one answer for
+/// every other id. A validator does not say whom a pending or refused transaction involves, so those are among them.
+fn shard_if_permitted<'a>(call: &Call<'a>, id: &TransactionId) -> Result<&'a Client, Rejection> {
+    call.ledger.catch_up()?;
+    if call.sees_all() {
+        return Ok(call.ledger.having(id)?);
+    }
+    match call.ledger.having(id).and_then(|shard| Ok((shard, shard.transaction(id)?))) {
+        Ok((shard, found)) if call.sees(shard, &found)? => Ok(shard),
+        Ok(_) | Err(Error::NotFound(_)) => {
+            let why = format!(
+                "no committed transaction {id} involves an account of this credential's grant. If the gateway \
+                 does not keep the account's name, add `?account=NAME`"
+            );
+            Err(Rejection::new(ErrorCode::NotFound, why))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn named_shard(call: &Call<'_>, name: &str) -> Result<Client, Rejection> {
+    let invalid = |why: &str| Rejection::at("shard", ErrorCode::ParamInvalid, why);
+    let shards = call.client.shards().ok_or_else(|| invalid("needs a ledger with shards"))?;
+    shards.shard(name).cloned().map_err(|error| invalid(&format!("is invalid: {error}")))
+}
+
+fn passed(shard: &Client, target: &str) -> Answer {
+    let answer = shard.get(target)?;
     Ok(Reply { body: answer.body, height: answer.height, ..Reply::default() })
 }
 

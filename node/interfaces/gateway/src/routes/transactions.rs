@@ -6,13 +6,18 @@ use crate::handlers::transactions;
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/getHistory", path: "/v1/assets/{id}/history", summary: "The transactions of an asset, of all accounts",
-        action: Action::Ledger, parameters: &[ID, READER, LIMIT, CURSOR], answer: Object(&TRANSACTION_PAGE),
+        action: Action::Ledger, parameters: &[ID, READER, SHARD, LIMIT, CURSOR], answer: Object(&TRANSACTION_PAGE),
         handler: Direct(transactions::history), ..GET },
     Route { label: "gateway/getTransaction", path: "/v1/transactions/{id}", summary: "A committed transaction",
-        parameters: &[ID, READER], answer: Object(&TRANSACTION), handler: Direct(transactions::transaction), ..GET },
+        parameters: &[ID, INVOLVED, READER], answer: Object(&TRANSACTION), handler: Direct(transactions::transaction), ..GET },
     Route { label: "gateway/getReceipt", path: "/v1/transactions/{id}/receipt", summary: "The proof of a transaction's outcome, for `cairn verify`",
-        parameters: &[ID], handler: Direct(transactions::receipt), ..GET },
+        parameters: &[ID, INVOLVED], handler: Direct(transactions::receipt), ..GET },
 ];
+
+#[rustfmt::skip]
+const INVOLVED: Field =
+    optional("account", Name(Holder), "An account that it involves. A grant for a prefix needs it if the gateway keeps no names");
+const SHARD: Field = optional("shard", Text, "The shard to read; by default the asset's home");
 
 #[rustfmt::skip]
 const OUTPUT: Schema = Schema { name: "Output", fields: &[
