@@ -1,5 +1,7 @@
 //! One request, on a thread that may block: its checks, its log, and what its handler needs.
 
+pub(crate) mod log;
+
 use std::sync::Arc;
 
 use axum::http::header::IF_MATCH;
@@ -14,12 +16,13 @@ use cairn_client::{
         json::{self, JsonError, Strictness, Value},
         limits::AMOUNT_MAX,
     },
+    writes::RequestEnd,
 };
 use percent_encoding::percent_decode_str;
 
 use crate::{
     LOG_TARGET,
-    grants::{Mention, Role, authorize},
+    grants::{Grant, Mention, authorize},
     keys::idempotency_key,
     ledger::Ledger,
     rejection::{Rejection, SIGNER_FAILED},
@@ -30,7 +33,8 @@ use crate::{
     writes,
 };
 
-/// A request that is well-formed and permitted.
+/// A request, or an element of a list, that is well-formed and permitted.
+#[derive(Clone)]
 pub(crate) struct Call<'a> {
     pub(crate) service: &'a Service,
     pub(crate) ledger: &'a Ledger,
@@ -46,87 +50,64 @@ pub(crate) struct Call<'a> {
     pub(crate) mentions: Vec<Mention<'a>>,
     pub(crate) idempotency_key: Option<&'a str>,
     pub(crate) route: &'static Route,
+    /// The grants that may permit it. `None` if the gateway permits everything.
+    pub(crate) grants: Option<&'a [Grant]>,
+    pub(crate) end: &'a RequestEnd,
+    pub(crate) request_id: &'a str,
+    /// Its index, if it is an element of a list.
+    pub(crate) element: Option<usize>,
 }
 
-/// Checks a request and runs its handler. A write is logged before anything is signed, so that a crash hides none.
+/// Checks a request and runs its handler.
 pub(crate) fn run(
     service: &Service,
     route: &'static Route,
     request: &AdmittedRequest,
     request_id: &str,
+    end: &RequestEnd,
 ) -> Result<Reply, Rejection> {
     let texts = parameter_texts(route, request)?;
     let parameters = parameter_values(route, &texts);
     let body = parse_body(route, request.body())?;
-    let parameters = Fields::of(&parameters);
-    let body = Fields::of(&body);
-    let mut mentions = Vec::new();
-    parameters.check(route.parameters, &mut mentions).map_err(as_parameter)?;
-    body.check(route.body.map_or(&[][..], |it| it.fields), &mut mentions)?;
-    if let Some(grants) = &service.grants {
-        authorize(grants, request.credential.as_ref(), route.action, &mentions)?;
-    }
-    let idempotency_key =
-        if route.is_write() { idempotency_key(&request.head.headers)? } else { None };
-    let call = Call {
+    let headers = &request.head.headers;
+    let tags = headers.get_all(IF_MATCH).iter();
+    let mut call = Call {
         service,
         ledger: &service.ledger,
         client: service.ledger.first(),
         request,
-        body,
-        parameters,
-        if_match: request
-            .head
-            .headers
-            .get_all(IF_MATCH)
-            .iter()
-            .map(|tag| tag.to_str().unwrap_or(""))
-            .collect(),
-        mentions: mentions.clone(),
-        idempotency_key,
+        body: Fields::of(&body),
+        parameters: Fields::of(&parameters),
+        if_match: tags.map(|tag| tag.to_str().unwrap_or("")).collect(),
+        mentions: Vec::new(),
+        idempotency_key: None,
         route,
+        grants: service.grants.as_deref(),
+        end,
+        request_id,
+        element: None,
     };
+    call.parameters.check(route.parameters, &mut call.mentions).map_err(as_parameter)?;
+    call.body.check(route.fields(), &mut call.mentions)?;
+    if !route.is_list() {
+        call.authorize_by(call.grants)?;
+    }
+    if route.is_write() {
+        call.idempotency_key = idempotency_key(headers)?;
+    }
     let handle = || {
         service.ledger.check()?;
         match route.handler {
-            Handler::Direct(answer) => answer(&call),
+            Handler::Direct(answer) | Handler::ListOfWrites(answer) => answer(&call),
             Handler::Write { plan, answer } => writes::commit(&call, plan, answer),
         }
     };
-    if !route.is_write() {
+    if !route.is_write() || route.is_list() {
         return handle();
     }
-
-    let signers = mentions.iter().filter(|it| it.role == Role::Signer).filter_map(|it| it.name);
-    let accounts = Vec::from_iter(signers).join(",");
-    let credential = request.credential.as_ref().map(ToString::to_string);
-    let accounts = accounts.as_str();
-    let credential = credential.as_deref().unwrap_or("none");
-    tracing::info!(
-        target: LOG_TARGET, request_id, credential, route = route.label, accounts, idempotency_key,
-        "a write begins"
-    );
+    log::begun(&call);
     let result = handle();
-    let (outcome, ids, code) = match &result {
-        Ok(reply) => {
-            let ids = reply.sent.iter().map(|it| it.id).chain(reply.published);
-            let ids = Vec::from_iter(ids.map(|it| it.to_string())).join(",");
-            (if reply.is_repeated() { "repeated" } else { "committed" }, Some(ids), None)
-        }
-        Err(rejection) => {
-            let outcome = match rejection.is_transient() {
-                _ if rejection.is_unknown() => "unknown",
-                true => "failed",
-                false => "refused",
-            };
-            (outcome, rejection.0.id.map(|it| it.to_string()), Some(rejection.0.code.as_str()))
-        }
-    };
-    service.metrics.gateway_writes.with_label_values(&[route.action.name(), outcome]).inc();
-    tracing::info!(
-        target: LOG_TARGET, request_id, credential, route = route.label, accounts, outcome,
-        ids = ids.as_deref(), code, "a write has ended"
-    );
+    log::ended(&call, result.as_ref());
     result
 }
 
@@ -135,8 +116,11 @@ fn parameter_texts(
     route: &Route,
     request: &AdmittedRequest,
 ) -> Result<Vec<(&'static str, String)>, Rejection> {
-    let (in_path, in_query) = route.split_parameters();
     let mut texts = Vec::new();
+    if route.parameters.is_empty() && request.head.uri.query().is_none() {
+        return Ok(texts);
+    }
+    let (in_path, in_query) = route.split_parameters();
     // API v2 checks the query of a request that passes through.
     let Some(segment) = route.parameter_in(request.head.uri.path()) else { return Ok(texts) };
     let segment = percent_decode_str(segment).decode_utf8_lossy();
@@ -188,6 +172,12 @@ fn parse_body<'a>(route: &Route, bytes: &'a [u8]) -> Result<Value<'a>, Rejection
 }
 
 impl Call<'_> {
+    /// Fails unless one of these grants permits the action of its route, and all that it mentions.
+    pub(crate) fn authorize_by(&self, grants: Option<&[Grant]>) -> Result<(), Rejection> {
+        let Some(grants) = grants else { return Ok(()) };
+        authorize(grants, self.request.credential.as_ref(), self.route.action, &self.mentions)
+    }
+
     /// The key of the account in a field.
     pub(crate) fn signer(
         &self,

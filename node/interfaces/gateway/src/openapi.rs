@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     routes::{self, Route},
-    schema::{Field, Kind, answers::PROBLEM},
+    schema::{Field, Kind, answers::PROBLEM, members},
 };
 
 /// The named schemas.
@@ -62,10 +62,15 @@ impl Components {
         }
         let answer = self.schema(route.answer);
         let problem = self.schema(Kind::Object(&PROBLEM));
+        let needs = if route.is_list() {
+            "Each write needs the action of its route.".to_owned()
+        } else {
+            format!("Needs the action `{}`.", route.action.name())
+        };
         let mut operation = json!({
             "operationId": route.label.trim_start_matches("gateway/"),
             "summary": route.summary,
-            "description": format!("Needs the action `{}`.", route.action.name()),
+            "description": needs,
             "tags": ["gateway"],
             "parameters": parameters,
             "responses": {
@@ -105,6 +110,7 @@ impl Components {
             Kind::Boolean => json!({"type": "boolean"}),
             Kind::FreeForm => json!({"type": "object", "additionalProperties": true}),
             Kind::List(element) => json!({"type": "array", "items": self.schema(*element)}),
+            Kind::Writes => json!({"type": "array", "items": self.element()}),
             Kind::Word(name, words) => self.named(name, json!({"type": "string", "enum": words})),
             Kind::Object(schema) => {
                 let object = self.object(schema.fields);
@@ -123,6 +129,17 @@ impl Components {
         }
     }
 
+    /// An element of a list of writes.
+    fn element(&mut self) -> Value {
+        let mut element = self.object(&[members::IDEMPOTENCY_KEY]);
+        element["description"] = "One write: exactly one of the members that are objects".into();
+        for member in members::all() {
+            let object = self.object(&member.fields);
+            element["properties"][&member.name] = self.named(&member.schema_name, object);
+        }
+        self.named("Write", element)
+    }
+
     fn object(&mut self, fields: &[Field]) -> Value {
         let mut object = json!({"type": "object"});
         for field in fields {
@@ -133,7 +150,11 @@ impl Components {
             }
             object["properties"][field.name] = schema;
         }
-        object["required"] = fields.iter().filter(|it| it.is_required).map(|it| it.name).collect();
+        // OpenAPI 3.0 allows no empty list there.
+        if fields.iter().any(|field| field.is_required) {
+            let required = fields.iter().filter(|field| field.is_required);
+            object["required"] = required.map(|field| field.name).collect();
+        }
         object
     }
 

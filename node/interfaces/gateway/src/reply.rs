@@ -1,6 +1,6 @@
 //! Successful responses.
 
-use std::fmt::Display;
+use std::fmt::{Display, Write};
 
 use axum::{
     http::{HeaderValue, header},
@@ -26,7 +26,10 @@ pub(crate) struct Reply {
 /// The text of a JSON object. It is written by hand so that users' data keeps the spelling of its numbers.
 #[derive(Debug, Default)]
 #[must_use]
-pub(crate) struct Object(Vec<String>);
+pub(crate) struct Object(
+    /// Its members, each with a comma before it.
+    String,
+);
 
 impl Object {
     pub(crate) fn text(self, name: &str, value: &dyn Display) -> Self {
@@ -35,7 +38,7 @@ impl Object {
 
     /// Adds a number, a boolean, or JSON text.
     pub(crate) fn json(mut self, name: &str, value: &dyn Display) -> Self {
-        self.0.push(format!("\"{name}\":{value}"));
+        write!(self.0, ",\"{name}\":{value}").expect("a string takes any text");
         self
     }
 
@@ -52,7 +55,7 @@ impl Object {
 
     /// Adds the members of another object.
     pub(crate) fn and(mut self, other: Self) -> Self {
-        self.0.extend(other.0);
+        self.0.push_str(&other.0);
         self
     }
 
@@ -62,8 +65,13 @@ impl Object {
     }
 
     pub(crate) fn list(self, name: &str, items: Vec<Self>) -> Self {
-        let items = Vec::from_iter(items.into_iter().map(Self::finish));
-        self.json(name, &format!("[{}]", items.join(",")))
+        let mut object = self.json(name, &'[');
+        for (at, item) in items.into_iter().enumerate() {
+            object.0.push_str(if at == 0 { "" } else { "," });
+            object.0.push_str(&item.finish());
+        }
+        object.0.push(']');
+        object
     }
 
     /// Adds a list of texts, and leaves out an empty one.
@@ -98,8 +106,10 @@ impl Object {
         Self::default().text("asset_id", &sent.asset).committed(sent)
     }
 
-    fn finish(self) -> String {
-        format!("{{{}}}", self.0.join(","))
+    pub(crate) fn finish(mut self) -> String {
+        self.0.replace_range(..self.0.len().min(1), "{");
+        self.0.push('}');
+        self.0
     }
 }
 
@@ -125,8 +135,13 @@ impl Reply {
         self.published.is_none() && self.sent.iter().all(|it| it.resubmitted)
     }
 
+    /// Whether it is the answer of an earlier request.
+    pub(crate) fn is_replayed(&self) -> bool {
+        !self.sent.is_empty() && self.is_repeated()
+    }
+
     pub(crate) fn into_response(self) -> Response {
-        let is_replayed = !self.sent.is_empty() && self.is_repeated();
+        let is_replayed = self.is_replayed();
         let mut response =
             ([(header::CONTENT_TYPE, "application/json")], self.body).into_response();
         let headers = response.headers_mut();

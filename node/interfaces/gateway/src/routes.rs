@@ -13,6 +13,8 @@ mod payments;
 mod records;
 mod transactions;
 
+use std::{cmp::Reverse, sync::LazyLock};
+
 use axum::http::Method;
 use cairn_client::{Sent, writes::Step};
 
@@ -31,13 +33,16 @@ pub(crate) enum Handler {
     /// It answers by itself.
     Direct(fn(&Call<'_>) -> Answer),
     /// It can also be an element of a list.
-    Write {
-        /// The transactions of a request. It signs and sends nothing.
-        plan: fn(&Call<'_>) -> Result<Vec<Step>, Rejection>,
-        /// The answer for their outcome. It needs no plan, because a repetition may have none.
-        answer: fn(&Call<'_>, cairn_client::Result<Vec<Sent>>) -> Answer,
-    },
+    Write { plan: Planner, answer: Answerer },
+    /// It takes a list of writes. Each is authorized, logged and counted by its own route, so `action` has no effect.
+    ListOfWrites(fn(&Call<'_>) -> Answer),
 }
+
+/// Gives the transactions of a request. It signs and sends nothing.
+pub(crate) type Planner = fn(&Call<'_>) -> Result<Vec<Step>, Rejection>;
+
+/// Gives the answer for their outcome. It needs no plan, because a repetition may have none.
+pub(crate) type Answerer = fn(&Call<'_>, cairn_client::Result<Vec<Sent>>) -> Answer;
 
 #[derive(Debug)]
 pub(crate) struct Route {
@@ -87,6 +92,15 @@ impl Route {
         self.method != "GET"
     }
 
+    pub(crate) fn is_list(&self) -> bool {
+        matches!(self.handler, Handler::ListOfWrites(_))
+    }
+
+    /// The fields of its body.
+    pub(crate) fn fields(&self) -> &'static [Field] {
+        self.body.map_or(&[], |schema| schema.fields)
+    }
+
     /// Whether it needs `If-Match`.
     pub(crate) fn is_conditional(&self) -> bool {
         matches!(self.method, "PUT" | "DELETE")
@@ -99,22 +113,55 @@ impl Route {
 
     /// The text of the parameter in a path of this route; empty if the route has none.
     pub(crate) fn parameter_in<'a>(&self, path: &'a str) -> Option<&'a str> {
-        let path = path.trim_end_matches('/');
-        let Some((before, rest)) = self.path.split_once('{') else {
-            return (path == self.path).then_some("");
-        };
-        let (_, after) = rest.split_once('}')?;
-        path.strip_prefix(before)?.strip_suffix(after).filter(|it| !it.contains('/'))
+        Pattern::of(self).parameter_in(path)
     }
 }
 
-/// The route of a request, or else the methods that its path has.
+/// The path of a route, split at its parameter.
+struct Pattern {
+    before: &'static str,
+    /// `None` if it has no parameter.
+    after: Option<&'static str>,
+    /// An asset can be named `CLASS/VALUE`.
+    slashes_max: usize,
+}
+
+impl Pattern {
+    fn of(route: &Route) -> Self {
+        let (before, rest) = route.path.split_once('{').unwrap_or((route.path, ""));
+        let is_asset = |field: &Field| matches!(field.kind, Asset | WholeAsset);
+        Self {
+            before,
+            after: rest.split_once('}').map(|(_, after)| after),
+            slashes_max: route.parameters.first().is_some_and(is_asset).into(),
+        }
+    }
+
+    fn parameter_in<'a>(&self, path: &'a str) -> Option<&'a str> {
+        let rest = path.trim_end_matches('/').strip_prefix(self.before)?;
+        let Some(after) = self.after else { return rest.is_empty().then_some("") };
+        rest.strip_suffix(after).filter(|text| text.matches('/').count() <= self.slashes_max)
+    }
+}
+
+/// The route of a request, or else the methods that its path has. A word of a route wins over a parameter, so
+/// `/v1/assets/ID/history` is a history.
 pub(crate) fn find(method: &Method, path: &str) -> Result<&'static Route, Vec<&'static str>> {
+    static PATTERNS: LazyLock<Vec<(Pattern, &Route)>> = LazyLock::new(|| {
+        let mut patterns = Vec::from_iter(all().map(|route| (Pattern::of(route), route)));
+        patterns.sort_by_key(|(pattern, _)| pattern.after.map(|after| Reverse(after.len())));
+        patterns
+    });
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
-    let mut routes = Vec::from_iter(all().filter(|it| it.parameter_in(path).is_some()));
-    routes.extend(path.starts_with(PASS_THROUGH.path).then_some(&PASS_THROUGH));
-    let found = routes.iter().copied().find(|it| it.method == method);
-    found.ok_or_else(|| routes.iter().map(|it| it.method).collect())
+    let routes = || {
+        let own = PATTERNS.iter().filter(|(pattern, _)| pattern.parameter_in(path).is_some());
+        let passed = path.starts_with(PASS_THROUGH.path).then_some(&PASS_THROUGH);
+        own.map(|(_, route)| *route).chain(passed)
+    };
+    routes().find(|route| route.method == method).ok_or_else(|| {
+        let best = routes().next().map(|route| route.path);
+        routes().filter(|route| Some(route.path) == best).map(|route| route.method).collect()
+    })
 }
 
 #[cfg(test)]
@@ -133,10 +180,10 @@ mod tests {
 
     #[test]
     fn every_write_and_no_read_names_a_signer_that_its_grant_must_cover() {
-        for route in all() {
+        for route in all().filter(|route| !route.is_list()) {
             let mut fields = Vec::new();
             all_fields(route.parameters, &mut fields);
-            all_fields(route.body.map_or(&[][..], |it| it.fields), &mut fields);
+            all_fields(route.fields(), &mut fields);
             let signs = |it: &Field| it.is_required && matches!(it.kind, Kind::Name(Signer));
             assert_eq!(fields.iter().any(signs), route.is_write(), "{}", route.label);
         }
@@ -145,8 +192,10 @@ mod tests {
     #[test]
     fn the_reference_lists_every_route_with_its_action() {
         let page = include_str!("../../../../docs/reference/gateway.md");
-        for Route { method, path, action, .. } in all() {
-            let row = format!("| `{method} {path}` | `{}` |", action.name());
+        for route @ Route { method, path, action, .. } in all() {
+            let action = format!("`{}`", action.name());
+            let action = if route.is_list() { "of each write" } else { &action };
+            let row = format!("| `{method} {path}` | {action} |");
             assert!(page.contains(&row), "{row}");
         }
     }

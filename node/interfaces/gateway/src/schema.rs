@@ -2,9 +2,10 @@
 //! and gives the OpenAPI document, so none of the three can miss a field.
 
 pub(crate) mod answers;
+pub(crate) mod members;
 pub(crate) mod requests;
 
-use std::str::FromStr;
+use std::{fmt, str::FromStr};
 
 use cairn_client::{
     AssetName, ErrorCode, PublicKey, TransactionId,
@@ -12,6 +13,7 @@ use cairn_client::{
     ledger::{
         class,
         json::{self, Spelling, Value},
+        limits::TRANSACTION_BYTES_MAX,
     },
 };
 
@@ -23,6 +25,9 @@ use crate::{
 
 /// The most elements of a list in a request.
 const ELEMENTS_MAX: usize = 100;
+
+/// The same for a list of writes.
+pub(crate) const WRITES_MAX: usize = 1000;
 
 /// A JSON object with a name in the OpenAPI document.
 #[derive(Debug)]
@@ -58,10 +63,12 @@ pub(crate) enum Kind {
     /// From 0 to the given maximum.
     Integer(u64),
     Boolean,
-    /// An object with any members.
+    /// An object with any members. In a request, it must fit a transaction.
     FreeForm,
     Object(&'static Schema),
     List(&'static Kind),
+    /// A list of writes. Each element has one of the [`members`], and is checked by itself.
+    Writes,
 }
 
 pub(crate) const fn required(name: &'static str, kind: Kind, description: &'static str) -> Field {
@@ -80,6 +87,32 @@ pub(crate) struct Fields<'a> {
     prefix: String,
 }
 
+/// The path of a value. It becomes a text only where one is needed.
+#[derive(Clone, Copy)]
+enum Place<'a> {
+    /// The object with this prefix.
+    Top(&'a str),
+    Member(&'a Self, &'a str),
+    Element(&'a Self, usize),
+}
+
+impl fmt::Display for Place<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Top(prefix) => f.write_str(prefix),
+            Self::Member(top @ Self::Top(_), name) => write!(f, "{top}{name}"),
+            Self::Member(object, name) => write!(f, "{object}.{name}"),
+            Self::Element(list, at) => write!(f, "{list}[{at}]"),
+        }
+    }
+}
+
+impl Place<'_> {
+    fn rejection(self, code: ErrorCode, why: &str) -> Rejection {
+        Rejection::at(&self.to_string(), code, why)
+    }
+}
+
 impl<'a> Fields<'a> {
     pub(crate) fn of(value: &'a Value<'a>) -> Self {
         Self { value, prefix: String::new() }
@@ -91,21 +124,16 @@ impl<'a> Fields<'a> {
         known: &[Field],
         mentions: &mut Vec<Mention<'a>>,
     ) -> Result<(), Rejection> {
-        let members = self.value.as_object().unwrap_or_default();
-        let is_known = |name: &str| known.iter().any(|it| it.name == name);
-        if let Some((name, _)) = members.iter().find(|(name, _)| !is_known(name)) {
-            let names = Vec::from_iter(known.iter().map(|it| it.name)).join(", ");
-            let why = format!("is unknown: the fields are [{names}]");
-            return Err(self.rejection(json::truncated(name, 100), ErrorCode::FieldUnknown, &why));
-        }
+        check_object(self.value, known, Place::Top(&self.prefix), mentions)
+    }
+
+    /// Calls `visit` with each string of the known fields, at any depth.
+    pub(crate) fn visit_texts(&self, known: &[Field], visit: &mut dyn FnMut(Kind, &'a str)) {
         for field in known {
-            match self.value.get(field.name).filter(|it| !it.is_null()) {
-                Some(value) => check_value(value, field.kind, self.path(field.name), mentions)?,
-                None if field.is_required => return Err(self.missing(field.name)),
-                None => {}
+            if let Some(value) = self.value.get(field.name) {
+                visit_texts(value, field.kind, visit);
             }
         }
-        Ok(())
     }
 
     pub(crate) fn path(&self, name: &str) -> String {
@@ -120,14 +148,8 @@ impl<'a> Fields<'a> {
         self.rejection(name, ErrorCode::FieldMissing, "is missing")
     }
 
-    /// Generated clients send `null`, `[]` or `{}` for a field that the program has not set.
     fn get(&self, name: &str) -> Option<&'a Value<'a>> {
-        self.value.get(name).filter(|value| match value {
-            Value::Null => false,
-            Value::Array(elements) => !elements.is_empty(),
-            Value::Object(members) => !members.is_empty(),
-            _ => true,
-        })
+        self.value.get(name).filter(|value| !is_left_out(value))
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {
@@ -172,6 +194,11 @@ impl<'a> Fields<'a> {
         self.get(name).map(text_of)
     }
 
+    /// The JSON text of a value that is the same for all its spellings.
+    pub(crate) fn canonical(&self, name: &str) -> Option<String> {
+        self.get(name).map(|value| meaning(value, Kind::FreeForm))
+    }
+
     /// A text that is the same for all spellings of the object, because a repetition may be built anew.
     pub(crate) fn meaning(&self, known: &[Field]) -> String {
         let member =
@@ -205,12 +232,37 @@ pub(crate) fn text_of(value: &Value<'_>) -> String {
     String::from_utf8(text).expect("JSON is UTF-8")
 }
 
+/// Generated clients send `null`, `[]` or `{}` for a field that the program has not set.
+fn is_left_out(value: &Value<'_>) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Array(elements) => elements.is_empty(),
+        Value::Object(members) => members.is_empty(),
+        _ => false,
+    }
+}
+
+fn visit_texts<'a>(value: &'a Value<'a>, kind: Kind, visit: &mut dyn FnMut(Kind, &'a str)) {
+    match (kind, value) {
+        (Kind::Object(schema), _) => Fields::of(value).visit_texts(schema.fields, visit),
+        (Kind::List(kind), Value::Array(elements)) => {
+            elements.iter().for_each(|element| visit_texts(element, *kind, visit));
+        }
+        (_, Value::String(text)) => visit(kind, text),
+        _ => {}
+    }
+}
+
 /// The ledger has hashes of these texts, so they never change.
 fn meaning(value: &Value<'_>, kind: Kind) -> String {
     match (kind, value) {
         (Kind::Object(schema), _) => Fields::of(value).meaning(schema.fields),
         (Kind::List(kind), Value::Array(elements)) => {
             format!("[{}]", Vec::from_iter(elements.iter().map(|it| meaning(it, *kind))).join(","))
+        }
+        (Kind::Writes, Value::Array(elements)) => {
+            let of = |element| members::meaning(&Fields::of(element));
+            format!("[{}]", Vec::from_iter(elements.iter().map(of)).join(","))
         }
         (Kind::Amount, Value::String(text)) => {
             let (whole, fraction) = text.split_once('.').unwrap_or((&**text, ""));
@@ -230,49 +282,104 @@ fn meaning(value: &Value<'_>, kind: Kind) -> String {
     }
 }
 
+fn check_object<'a>(
+    object: &'a Value<'a>,
+    known: &[Field],
+    place: Place<'_>,
+    mentions: &mut Vec<Mention<'a>>,
+) -> Result<(), Rejection> {
+    let members = object.as_object().unwrap_or_default();
+    let is_known = |name: &str| known.iter().any(|field| field.name == name);
+    if let Some((name, _)) = members.iter().find(|(name, _)| !is_known(name)) {
+        let names = Vec::from_iter(known.iter().map(|field| field.name)).join(", ");
+        let why = format!("is unknown: the fields are [{names}]");
+        let place = Place::Member(&place, json::truncated(name, 100));
+        return Err(place.rejection(ErrorCode::FieldUnknown, &why));
+    }
+    for field in known {
+        let place = Place::Member(&place, field.name);
+        match object.get(field.name) {
+            None | Some(Value::Null) if field.is_required => {
+                return Err(place.rejection(ErrorCode::FieldMissing, "is missing"));
+            }
+            Some(value) if field.is_required || !is_left_out(value) => {
+                check_value(value, field.kind, place, mentions)?;
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
 fn check_value<'a>(
     value: &'a Value<'a>,
     kind: Kind,
-    path: String,
+    place: Place<'_>,
     mentions: &mut Vec<Mention<'a>>,
 ) -> Result<(), Rejection> {
     let wanted = match (kind, value) {
+        (Kind::FreeForm, Value::Object(_)) if least_bytes(value) > TRANSACTION_BYTES_MAX => {
+            let why = format!(
+                "does not fit a transaction of {TRANSACTION_BYTES_MAX} bytes: keep it elsewhere, and write its hash"
+            );
+            return Err(place.rejection(ErrorCode::TxTooLarge, &why));
+        }
         (Kind::Boolean, Value::Bool(_)) | (Kind::FreeForm, Value::Object(_)) => return Ok(()),
+        // PHP writes an empty map so.
+        (Kind::FreeForm, Value::Array(elements)) if elements.is_empty() => return Ok(()),
         (Kind::Integer(most), Value::Number(text))
             if text.parse().is_ok_and(|it: u64| it <= most) =>
         {
             return Ok(());
         }
         (Kind::Object(schema), Value::Object(_)) => {
-            return Fields { value, prefix: path + "." }.check(schema.fields, mentions);
+            return check_object(value, schema.fields, place, mentions);
         }
         (Kind::List(kind), Value::Array(elements)) if elements.len() <= ELEMENTS_MAX => {
             for (at, element) in elements.iter().enumerate() {
-                check_value(element, *kind, format!("{path}[{at}]"), mentions)?;
+                check_value(element, *kind, Place::Element(&place, at), mentions)?;
             }
+            return Ok(());
+        }
+        (Kind::Writes, Value::Array(elements)) if (1..=WRITES_MAX).contains(&elements.len()) => {
             return Ok(());
         }
         (Kind::Boolean, _) => "true or false".to_owned(),
         (Kind::Integer(most), _) => format!("a whole number of at most {most}"),
         (Kind::FreeForm | Kind::Object(_), _) => "an object".to_owned(),
         (Kind::List(_), _) => format!("a list of at most {ELEMENTS_MAX} elements"),
+        (Kind::Writes, _) => format!("a list of 1 to {WRITES_MAX} writes"),
         (_, Value::String(text)) => {
-            check_text(text, kind)
-                .map_err(|why| Rejection::at(&path, ErrorCode::FieldValue, &why))?;
-            match kind {
-                Kind::Name(role) => mentions.push(Mention { field: path, role, name: Some(text) }),
-                Kind::Address(role) => mentions.push(Mention { field: path, role, name: None }),
-                Kind::WholeAsset => {
-                    mentions.push(Mention { field: path, role: Role::AllHolders, name: None })
-                }
-                _ => {}
-            }
+            check_text(text, kind).map_err(|why| place.rejection(ErrorCode::FieldValue, &why))?;
+            let (role, name) = match kind {
+                Kind::Name(role) => (role, Some(&**text)),
+                Kind::Address(role) => (role, None),
+                Kind::WholeAsset => (Role::AllHolders, None),
+                _ => return Ok(()),
+            };
+            mentions.push(Mention { field: place.to_string(), role, name });
             return Ok(());
         }
         (Kind::Amount, _) => "a string, such as \"25\" or \"1.50\"".to_owned(),
         _ => "a string".to_owned(),
     };
-    Err(Rejection::at(&path, ErrorCode::FieldType, &format!("must be {wanted}")))
+    Err(place.rejection(ErrorCode::FieldType, &format!("must be {wanted}")))
+}
+
+/// No spelling of the value has fewer bytes.
+fn least_bytes(value: &Value<'_>) -> usize {
+    match value {
+        Value::Null | Value::Bool(_) => 4,
+        Value::Number(_) => 1,
+        Value::String(text) => text.len() + 2,
+        Value::Array(elements) => {
+            1 + elements.iter().map(|element| least_bytes(element) + 1).sum::<usize>()
+        }
+        Value::Object(members) => {
+            let bytes = members.iter().map(|(name, member)| name.len() + least_bytes(member) + 4);
+            1 + bytes.sum::<usize>()
+        }
+    }
 }
 
 fn check_text(text: &str, kind: Kind) -> Result<(), String> {
@@ -292,7 +399,8 @@ fn check_text(text: &str, kind: Kind) -> Result<(), String> {
             "the name of a class: a-z, 0-9, `-` and `_`".to_owned()
         }
         Kind::Time if text.parse::<jiff::Timestamp>().is_err() => {
-            "a time with its offset, such as 2027-03-01T12:00:00Z".to_owned()
+            let latest = jiff::Timestamp::MAX;
+            format!("a time with its offset, such as 2027-03-01T12:00:00Z, and at most {latest:.0}")
         }
         _ => return Ok(()),
     };

@@ -1,6 +1,6 @@
 //! Takes a request from the HTTP server to a thread, and its result back.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use axum::{
     extract::{Request, State},
@@ -11,7 +11,7 @@ use cairn_api::{
     guard::{AdmittedRequest, Exchange, Guard},
     pages::ApiError,
 };
-use cairn_client::ErrorCode;
+use cairn_client::{ErrorCode, writes::RequestEnd};
 use cairn_telemetry::metrics::Metrics;
 use tokio::{
     sync::{Semaphore, watch},
@@ -36,6 +36,9 @@ const OPENAPI_PATH: &str = "/v1/openapi.json";
 /// A group has 16 transactions of 64 KiB.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 
+/// It gives 4 KiB to each of the most writes.
+const LIST_BYTES_MAX: usize = 4 * 1024 * 1024;
+
 /// After SIGTERM, a request has so long for its result. A validator waits as long for a decision.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -53,6 +56,15 @@ pub(crate) struct Service {
     pub(crate) threads: Arc<Semaphore>,
     pub(crate) request_timeout: Duration,
     pub(crate) stop: watch::Receiver<bool>,
+}
+
+/// Ends a request when its future is dropped: with its answer, at its deadline, or because its caller has left.
+struct EndOnDrop(RequestEnd);
+
+impl Drop for EndOnDrop {
+    fn drop(&mut self) {
+        self.0.end();
+    }
 }
 
 pub(crate) async fn respond(State(service): State<Arc<Service>>, request: Request) -> Response {
@@ -93,7 +105,8 @@ async fn answer(
             return response;
         }
     };
-    let admitted = exchange.admit(request, BODY_BYTES_MAX).await;
+    let bytes_max = if route.is_list() { LIST_BYTES_MAX } else { BODY_BYTES_MAX };
+    let admitted = exchange.admit(request, bytes_max).await;
     let request = match admitted.and_then(|it| charged(route, it)) {
         Ok(request) => request,
         Err(failure) => return exchange.problem(&failure),
@@ -118,19 +131,26 @@ async fn run(
     request: AdmittedRequest,
     id: Arc<str>,
 ) -> Result<Reply, Rejection> {
-    let mut deadline = Box::pin(deadline(service));
+    let mut deadline = pin!(deadline(service));
     let permit = tokio::select! {
+        biased;
         permit = Arc::clone(&service.threads).acquire_owned() => permit.expect("it is never closed"),
         _ = &mut deadline => {
             return Err(Rejection::new(ErrorCode::RateLimited, "all threads of the gateway are busy; nothing was sent"));
         }
     };
     let shared = Arc::clone(service);
+    let end = RequestEnd::default();
+    let _ends = EndOnDrop(end.clone());
     let task = tokio::task::spawn_blocking(move || {
         let _permit = permit;
-        call::run(&shared, route, &request, &id)
+        if end.has_come() {
+            return Err(Rejection::new(ErrorCode::RequestTimeout, "nothing was sent"));
+        }
+        call::run(&shared, route, &request, &id, &end)
     });
     let (code, why) = tokio::select! {
+        biased;
         ended = task => match ended {
             Ok(result) => return result,
             Err(_) => (ErrorCode::InternalError, "the gateway has failed; its log has the reason"),
