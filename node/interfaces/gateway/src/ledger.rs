@@ -2,30 +2,51 @@
 
 mod shard_check;
 
+use std::{
+    slice,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    thread,
+};
+
 use cairn_client::{
-    Client, Page, PublicKey, Query, Result, Sent, TransactionId,
+    Client, Error, Page, PublicKey, Query, Result, Sent, ShardError, Shards, TransactionId,
     api::accounts::{BalanceEntry, StatementEntry},
     writes::WriteRequest,
 };
 use serde::de::DeserializeOwned;
 
+pub(crate) use self::shard_check::NEEDS_LIST;
 use self::shard_check::ShardCheck;
 use crate::rejection::Rejection;
 
 #[derive(Debug)]
 pub(crate) struct Ledger {
     first: Client,
+    shards: Option<Shards>,
+    /// For each shard, whether it has failed to give its current height when it was last asked.
+    is_down: Vec<AtomicBool>,
     pub(crate) shard_check: ShardCheck,
 }
 
 impl Ledger {
-    pub(crate) fn new(first: Client) -> Self {
-        Self { first, shard_check: ShardCheck::default() }
+    /// A client from [`Shards`] stands for all of them.
+    pub(crate) fn new(client: Client) -> Self {
+        let shards = client.shards();
+        let count = shards.as_ref().map_or(1, |shards| shards.all().len());
+        Self {
+            first: shards.as_ref().map_or(client, |shards| shards.first().clone()),
+            shards,
+            is_down: (0..count).map(|_| AtomicBool::new(false)).collect(),
+            shard_check: ShardCheck::default(),
+        }
     }
 
     /// Fails if the gateway was given only a part of the ledger.
     pub(crate) fn check(&self) -> std::result::Result<(), Rejection> {
-        self.shard_check.refuse_shard(&self.first)
+        match self.shards {
+            Some(_) => Ok(()),
+            None => self.shard_check.refuse_shard(&self.first),
+        }
     }
 
     /// The shard that has the classes, the reader keys and the attestations about keys.
@@ -33,24 +54,56 @@ impl Ledger {
         &self.first
     }
 
+    /// Every shard, or the only ledger.
+    pub(crate) fn all(&self) -> &[Client] {
+        self.shards.as_ref().map_or(slice::from_ref(&self.first), Shards::all)
+    }
+
     /// The shard that has created an asset, a record or an attestation.
-    pub(crate) fn home(&self, _asset: &TransactionId) -> Result<&Client> {
-        Ok(&self.first)
+    pub(crate) fn home(&self, asset: &TransactionId) -> Result<&Client> {
+        let Some(shards) = &self.shards else { return Ok(&self.first) };
+        self.unless_down(shards.home(asset)?)
     }
 
     /// The shard that has a transaction.
-    pub(crate) fn having(&self, _transaction: &TransactionId) -> Result<&Client> {
-        Ok(&self.first)
+    pub(crate) fn having(&self, transaction: &TransactionId) -> Result<&Client> {
+        let Some(shards) = &self.shards else { return Ok(&self.first) };
+        self.unless_down(shards.having(transaction)?)
     }
 
     /// The id at its home of an asset that a shard has named.
     pub(crate) fn id_at_home(&self, asset: &TransactionId) -> Result<TransactionId> {
-        Ok(*asset)
+        let Some(shards) = &self.shards else { return Ok(*asset) };
+        shards.id_on(shards.home(asset)?, asset)
     }
 
-    /// Lets later reads see every write that any replica has answered.
+    /// Lets later reads see every write that any replica has answered. It passes over a shard that is down:
+    /// [`Self::home`], [`Self::having`] and the merged reads ask that again if they need it.
     pub(crate) fn catch_up(&self) -> Result<()> {
-        self.first.current_height().map(drop)
+        if self.shards.is_none() {
+            return self.first.current_height().map(drop);
+        }
+        thread::scope(|scope| {
+            for shard in self.all().iter().filter(|shard| !self.is_down(shard).load(Relaxed)) {
+                scope.spawn(move || self.ask_height(shard).ok());
+            }
+        });
+        Ok(())
+    }
+
+    /// Asks each shard for its height, and whether the gateway knows all shards. One that is down holds up no other.
+    pub(crate) fn probe(&self, on_answer: impl Fn() + Sync) -> Result<()> {
+        let Some(shards) = &self.shards else {
+            self.first.current_height()?;
+            return self.shard_check.ask(&self.first).map(|()| on_answer());
+        };
+        let on_answer = &on_answer;
+        thread::scope(|scope| {
+            let ask = |shard| scope.spawn(move || self.ask_height(shard).map(|()| on_answer()));
+            let mut threads = Vec::from_iter(self.all().iter().map(ask)).into_iter();
+            threads.try_for_each(|thread| thread.join().expect("a read does not panic"))
+        })?;
+        shards.each(|_| Ok(())).map(drop)
     }
 
     /// Makes each request on its shard: see [`Client::write_each`].
@@ -75,5 +128,28 @@ impl Ledger {
     /// A page of a list of API v2 that each shard has a part of. Its rows name assets as their shard does.
     pub(crate) fn page<T: DeserializeOwned>(&self, path: &str, query: Query) -> Result<Page<T>> {
         self.first.pages(path, query).next().expect("every list has a page")
+    }
+
+    /// The last [`Self::catch_up`] may have passed over this shard.
+    fn unless_down<'a>(&self, shard: &'a Client) -> Result<&'a Client> {
+        if self.is_down(shard).load(Relaxed) {
+            self.ask_height(shard)?;
+        }
+        Ok(shard)
+    }
+
+    fn ask_height(&self, shard: &Client) -> Result<()> {
+        let height = shard.current_height();
+        self.is_down(shard).store(height.is_err(), Relaxed);
+        let name = || shard.shard_name().unwrap_or_default().to_owned();
+        height.map(drop).map_err(|cause| match cause {
+            Error::Transient(_) => ShardError::Unavailable(name(), cause).into(),
+            other => other,
+        })
+    }
+
+    fn is_down(&self, shard: &Client) -> &AtomicBool {
+        let index = self.all().iter().position(|other| other.shard_name() == shard.shard_name());
+        &self.is_down[index.expect("it is one of these shards")]
     }
 }

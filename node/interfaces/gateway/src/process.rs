@@ -39,7 +39,7 @@ use crate::{
     assets::Scales,
     directory::Directory,
     grants::warn_of_unmatched,
-    ledger::Ledger,
+    ledger::{Ledger, NEEDS_LIST},
     routes,
     service::{self, STOP_TIMEOUT, Service},
 };
@@ -71,13 +71,14 @@ pub struct Gateway {
 /// What the admin port shows.
 struct Health {
     service: Arc<Service>,
-    /// Whether a validator has answered since the start. Replicas stay ready when the ledger fails later, because
+    /// Whether a validator of any shard has answered since the start. Replicas stay ready when the ledger fails later, because
     /// their callers then get its error, and no other replica would do better.
     has_answered: AtomicBool,
 }
 
 impl Gateway {
-    /// Reads API keys and certificates, and opens the ports. Connections wait until [`Self::serve`].
+    /// Reads API keys and certificates, and opens the ports. Connections wait until [`Self::serve`]. With a client of
+    /// [`cairn_client::Shards`] it serves all shards.
     ///
     /// # Errors
     /// For an invalid file, or a port that is in use.
@@ -190,10 +191,10 @@ impl Health {
         let gauge = metrics.gateway_ledger_up.with_label_values::<&str>(&[]);
         let mut was_up = None;
         while !*stop.borrow() {
-            let error = client.current_height().and_then(|_| shards.ask(client)).err();
+            let error = ledger.probe(|| self.has_answered.store(true, Relaxed)).err();
             let is_up = error.is_none();
             gauge.set((is_up && !shards.is_shard()).into());
-            let has_answered = self.has_answered.fetch_or(is_up, Relaxed) || is_up;
+            let has_answered = self.has_answered.load(Relaxed);
             match error {
                 _ if was_up.replace(is_up) == Some(is_up) => {}
                 Some(error) => {
@@ -221,7 +222,7 @@ async fn show_health(State(health): State<Arc<Health>>, request: Request) -> Res
             (StatusCode::SERVICE_UNAVAILABLE, "no validator has answered yet\n")
         }
         "/readyz" if shards.is_shard() => {
-            (StatusCode::SERVICE_UNAVAILABLE, "the ledger is a shard\n")
+            return (StatusCode::SERVICE_UNAVAILABLE, format!("{NEEDS_LIST}\n")).into_response();
         }
         "/livez" | "/readyz" => (StatusCode::OK, "ok\n"),
         _ => (StatusCode::NOT_FOUND, "this port has /livez, /readyz and /metrics\n"),

@@ -75,7 +75,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     sql: bool,
     /// Also serve a gateway at this address, through which curl can create and pay
-    #[arg(long, value_name = "IP:PORT", value_parser = crate::gateway::address, conflicts_with = "shards")]
+    #[arg(long, value_name = "IP:PORT", value_parser = crate::gateway::address)]
     gateway: Option<SocketAddr>,
 }
 
@@ -123,7 +123,7 @@ fn serve(arguments: &Arguments, ledgers: &[Ledger], output: Output) -> Result<()
     let has_shards = plan.shard.is_some();
     let homes = Vec::from_iter(ledgers.iter().flat_map(|ledger| ledger.homes.clone()));
     // Its port is taken first, so that the check of the others notices a clash.
-    let mut gateway = arguments.gateway.map(|it| gateway::open(it, &ledgers[0])).transpose()?;
+    let mut gateway = arguments.gateway.map(|it| gateway::open(it, ledgers)).transpose()?;
     let gateway_url = gateway.as_ref().map(cairn_gateway::Gateway::url);
     check_ports(&homes)?;
     let sinks = ledgers.iter().map(|ledger| DevSink {

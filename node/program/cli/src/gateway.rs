@@ -6,7 +6,7 @@ use std::{
 };
 
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::{Client, keys::address_of};
+use cairn_client::{Builder, Client, ShardList, Shards, keys::address_of};
 use cairn_gateway::{CALLS_MAX, Config, Gateway, Overrides};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -83,14 +83,20 @@ pub(crate) fn run(arguments: Arguments, context: &Context) -> Result<Printed, Fa
         }
         Some(Command::Openapi) => Ok(Printed { table: cairn_gateway::openapi(), json: None }),
         None => {
-            if context.profile.shards(&connection)?.is_some() {
-                let why =
-                    "a gateway serves one ledger, and no shards: use the command or a library";
-                return Err(Failure::new(ExitCode::Usage, why));
-            }
+            let client = match context.profile.shard_list(&connection)? {
+                None => client(&context.profile.settings(&connection)?)?,
+                Some(_) if connection.shard().is_some() => {
+                    let why =
+                        "a gateway serves all shards: leave out --shard, and unset CAIRN_SHARD";
+                    return Err(Failure::new(ExitCode::Usage, why));
+                }
+                Some(list) => {
+                    client_of_shards(&list, &context.profile.plain_settings(&connection)?)?
+                }
+            };
             cairn_sink::start_log();
             let config = files.load(Overrides { listen, admin, ..Overrides::default() })?;
-            let gateway = Gateway::open(config, client(&context.profile.settings(&connection)?)?)?;
+            let gateway = Gateway::open(config, client)?;
             gateway.serve(&cairn_sink::stop_on_signal).map_err(Failure::general)?;
             Ok(Printed::nothing())
         }
@@ -98,15 +104,26 @@ pub(crate) fn run(arguments: Arguments, context: &Context) -> Result<Printed, Fa
 }
 
 /// A client that prints no notices, and keeps a connection for each of many calls at once.
-pub(crate) fn client(Settings { urls, ca, api_key }: &Settings) -> Result<Client, Failure> {
-    let mut builder = Client::builder(urls).idle_connections(CALLS_MAX / 4);
+pub(crate) fn client(settings: &Settings) -> Result<Client, Failure> {
+    let built = configured(Client::builder(&settings.urls), settings).build();
+    built.map_err(|error| Failure::new(ExitCode::Config, error))
+}
+
+/// The same for the first of all shards. The URLs of `settings` do not count.
+pub(crate) fn client_of_shards(list: &ShardList, settings: &Settings) -> Result<Client, Failure> {
+    let shards = Shards::with(list, |builder| configured(builder, settings));
+    Ok(shards.map_err(|error| Failure::new(ExitCode::Config, error))?.first().clone())
+}
+
+fn configured(builder: Builder, Settings { ca, api_key, .. }: &Settings) -> Builder {
+    let mut builder = builder.idle_connections(CALLS_MAX / 4);
     if let Some(path) = ca {
         builder = builder.ca_file(path);
     }
     if let Some(key) = api_key {
         builder = builder.api_key(&key.0);
     }
-    builder.build().map_err(|error| Failure::new(ExitCode::Config, error))
+    builder
 }
 
 pub(crate) fn address(text: &str) -> Result<SocketAddr, &'static str> {

@@ -1,4 +1,7 @@
-//! Refuses to serve a shard. Its balances would be parts, and a freeze or a reader key would miss the other shards.
+//! Refuses to serve one shard alone. Its balances would be parts, and a freeze or a reader key would miss the other shards.
+//!
+//! The links cannot replace the list of shards: they lack `keyed_shards`, and the API key would go to URLs that the
+//! gateway's operator has not named.
 
 use std::sync::atomic::{
     AtomicBool,
@@ -11,6 +14,9 @@ use crate::{
     LOG_TARGET,
     rejection::{LEDGER_UNAVAILABLE, Rejection},
 };
+
+/// Why such a gateway answers no request.
+pub(crate) const NEEDS_LIST: &str = "the ledger is a shard: start the gateway with --shards FILE or CAIRN_SHARDS in place of its URLs";
 
 /// Whether the ledger is a shard. It can become one while the gateway runs.
 #[derive(Debug, Default)]
@@ -33,7 +39,7 @@ impl ShardCheck {
                 && client.confirmed_link(&it.link.name).is_ok_and(|link| link.shard)
         });
         if is_shard && !self.is_shard.swap(true, Release) {
-            tracing::error!(target: LOG_TARGET, "the ledger is a shard, and a gateway serves no shards");
+            tracing::error!(target: LOG_TARGET, "{NEEDS_LIST}");
         }
         self.has_asked.store(true, Release);
         Ok(())
@@ -49,8 +55,7 @@ impl ShardCheck {
             self.ask(client)?;
         }
         if self.is_shard() {
-            let why = "the ledger is a shard, and a gateway serves no shards: use the command or a library";
-            return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
+            return Err(Rejection::own(LEDGER_UNAVAILABLE, NEEDS_LIST));
         }
         Ok(())
     }

@@ -2,22 +2,27 @@
 
 use std::{fs::File, net::SocketAddr, path::Path, sync::Arc, thread};
 
-use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::exit::Failure;
 use cairn_gateway::{Config, Gateway, Overrides};
 use tokio::sync::watch;
 
-use super::shards::Ledger;
-use crate::context::profile::Settings;
+use super::shards::{self, Ledger};
+use crate::{
+    context::profile::Settings,
+    gateway::{client, client_of_shards},
+};
 
-/// Opens its port, with the secret and the configuration in the ledger's directory.
-pub(super) fn open(address: SocketAddr, ledger: &Ledger) -> Result<Gateway, Failure> {
-    if ledger.plan.shard.is_some() {
-        return Err(Failure::new(ExitCode::Usage, "--gateway serves one ledger, and no shards"));
-    }
+/// Opens its port, with the secret and the configuration in the first ledger's directory.
+pub(super) fn open(address: SocketAddr, ledgers: &[Ledger]) -> Result<Gateway, Failure> {
+    let ledger = &ledgers[0];
     let overrides = Overrides { listen: Some(address), ..Overrides::default() };
     let config = Config::load(Some(&cairn_gateway::init(&ledger.directory)?), overrides)?;
     let settings = Settings { urls: ledger.urls(), ca: None, api_key: None };
-    Gateway::open(config, crate::gateway::client(&settings)?)
+    let client = match ledger.plan.shard {
+        Some(_) => client_of_shards(&shards::list(&ledger.directory, ledgers)?, &settings)?,
+        None => client(&settings)?,
+    };
+    Gateway::open(config, client)
 }
 
 /// Serves until the process ends.

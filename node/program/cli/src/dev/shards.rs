@@ -103,15 +103,21 @@ fn present_rules(directory: &Path) -> Option<Protocol> {
     Some(upgraded.unwrap_or(genesis.rules()).max(Protocol::V3))
 }
 
-/// Writes the list. Idempotency keys keep their shards when it grows.
-pub(super) fn write_list(directory: &Path, ledgers: &[Ledger]) -> Result<(), Failure> {
+/// The list without the chains, which may not exist yet. Idempotency keys keep their shards when it grows.
+pub(super) fn list(directory: &Path, ledgers: &[Ledger]) -> Result<ShardList, Failure> {
     let keyed_shards = read_list(directory)?.map_or(ledgers.len(), |list| list.keyed_shards);
-    let entry = |it: &Ledger| {
-        Ok(ShardEntry { name: it.name(), urls: it.urls(), chain_id: Some(it.chain()?) })
-    };
-    let shards = ledgers.iter().map(entry).collect::<Result<_, Failure>>()?;
-    let list = serde_json::json!(ShardList { keyed_shards, shards });
-    layout::write(&list_file(directory), &format!("{list:#}\n"))
+    let entry =
+        |ledger: &Ledger| ShardEntry { name: ledger.name(), urls: ledger.urls(), chain_id: None };
+    Ok(ShardList { keyed_shards, shards: ledgers.iter().map(entry).collect() })
+}
+
+/// Writes the list with the chains.
+pub(super) fn write_list(directory: &Path, ledgers: &[Ledger]) -> Result<(), Failure> {
+    let mut list = list(directory, ledgers)?;
+    for (entry, ledger) in list.shards.iter_mut().zip(ledgers) {
+        entry.chain_id = Some(ledger.chain()?);
+    }
+    layout::write(&list_file(directory), &format!("{:#}\n", serde_json::json!(list)))
 }
 
 fn count(directory: &Path, asked: Option<u16>) -> Result<Option<u16>, Failure> {

@@ -80,6 +80,15 @@ impl Profile {
 
     /// The client of all shards, if a list applies.
     pub(crate) fn shards(&self, connection: &Connection) -> Result<Option<Shards>, Failure> {
+        let Some(list) = self.shard_list(connection)? else { return Ok(None) };
+        let settings = self.plain_settings(connection)?;
+        Shards::with(&list, |builder| Client::configured(builder, &settings))
+            .map(Some)
+            .map_err(failure)
+    }
+
+    /// The list of shards, if one applies.
+    pub(crate) fn shard_list(&self, connection: &Connection) -> Result<Option<ShardList>, Failure> {
         let Some(path) = self.shards_file(connection)? else { return Ok(None) };
         let fail = |why: String| {
             Failure::new(ExitCode::Config, harmless(&format!("{}: {why}", path.display())))
@@ -93,10 +102,7 @@ impl Profile {
         for url in list.shards.iter_mut().flat_map(|shard| &mut shard.urls) {
             *url = super::checked_url(url).map_err(fail)?;
         }
-        let settings = self.plain_settings(connection)?;
-        Shards::with(&list, |builder| Client::configured(builder, &settings))
-            .map(Some)
-            .map_err(failure)
+        Ok(Some(list))
     }
 
     pub(super) fn shards_file(&self, connection: &Connection) -> Result<Option<PathBuf>, Failure> {
