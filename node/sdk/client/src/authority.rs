@@ -40,13 +40,13 @@ pub enum FreezeTarget {
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct AuthorityAct {
-    asset: TransactionId,
-    from: PublicKey,
+    pub(crate) asset: TransactionId,
+    pub(crate) from: PublicKey,
     /// The new owner; `None` in a withdrawal.
-    to: Option<Condition>,
+    pub(crate) to: Option<Condition>,
     reason: String,
-    amount: Option<u64>,
-    named: Option<OutputReference>,
+    pub(crate) amount: Option<u64>,
+    pub(crate) named: Option<OutputReference>,
     idempotency_key: Option<String>,
     /// The term `reverses`.
     pub(crate) reverses: Option<TransactionId>,
@@ -161,7 +161,7 @@ impl Client {
         self.freeze_statement((&class, subject), frozen, reason, signers)
     }
 
-    fn freeze_subject(&self, target: &FreezeTarget) -> Result<(String, Subject)> {
+    pub(crate) fn freeze_subject(&self, target: &FreezeTarget) -> Result<(String, Subject)> {
         self.chain_for_registers()?;
         match target {
             FreezeTarget::Key(class, key) => {
@@ -205,7 +205,7 @@ impl Client {
             .map(Some)
     }
 
-    fn set_frozen(
+    pub(crate) fn set_frozen(
         &self,
         what: (&str, Subject),
         frozen: bool,

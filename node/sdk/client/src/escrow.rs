@@ -28,7 +28,7 @@ pub struct Escrowed {
 /// A claim or a refund that is not signed yet.
 #[derive(Clone, Debug)]
 pub struct EscrowEnd {
-    escrow: Escrowed,
+    pub(crate) escrow: Escrowed,
     /// The role and the key of the party that takes the output.
     party: (&'static str, PublicKey),
     /// The shares that the party takes. The others return to the sender.

@@ -39,10 +39,10 @@ use crate::{
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Update {
-    record: TransactionId,
-    replaces: u32,
+    pub(crate) record: TransactionId,
+    pub(crate) replaces: u32,
     /// `None` in a deletion.
-    data: Option<String>,
+    pub(crate) data: Option<String>,
     pub(crate) metadata: String,
     seals: Seals,
     unchanged: Vec<Unchanged>,

@@ -28,9 +28,9 @@ use crate::{Condition, OutputReference, PublicKey, Seals, Share, TransactionId, 
 #[must_use]
 pub struct Transfer {
     pub(crate) asset: TransactionId,
-    shares: Vec<Share>,
+    pub(crate) shares: Vec<Share>,
     /// The recipient of everything.
-    everything: Option<Condition>,
+    pub(crate) everything: Option<Condition>,
     pub(crate) named: Vec<OutputReference>,
     pub(crate) metadata: String,
     pub(crate) merge_metadata: String,

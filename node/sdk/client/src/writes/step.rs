@@ -63,7 +63,7 @@ impl Step {
     }
 
     /// Whether its change has an idempotency key, which it keeps in place of that of its request.
-    pub(crate) fn has_own_key(&self) -> bool {
+    pub fn has_own_key(&self) -> bool {
         match &self.change {
             Change::Create(creation) => creation.has_idempotency_key(),
             Change::Transfer(transfer) => transfer.has_idempotency_key(),
