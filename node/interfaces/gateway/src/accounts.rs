@@ -106,6 +106,11 @@ impl Accounts {
         }
     }
 
+    /// The accounts that have a key file or a signer.
+    pub(crate) fn names_with_files(&self) -> impl Iterator<Item = &str> {
+        self.existing.keys().map(String::as_str)
+    }
+
     /// Fails if the account has a signer that is down.
     pub(crate) fn signing_key(&self, name: &str) -> Result<Arc<SigningKey>, Failure> {
         let Some(key) = self.existing.get(name) else {

@@ -51,7 +51,10 @@ pub struct Config {
 
 /// How the names of accounts are kept.
 #[derive(Debug)]
-pub(crate) struct DirectorySettings;
+pub(crate) struct DirectorySettings {
+    pub(crate) keeps_names: bool,
+    pub(crate) secret: MasterSecret,
+}
 
 /// Flags, which replace the keys of the same names.
 #[derive(Clone, Debug, Default)]
@@ -73,6 +76,7 @@ struct ConfigFile {
     fingerprint: Option<String>,
     listen: Option<SocketAddr>,
     admin: Option<SocketAddr>,
+    keep_names: bool,
     accounts: BTreeMap<String, PathBuf>,
     reader_keys: BTreeMap<String, PathBuf>,
     api: ApiSection,
@@ -124,11 +128,13 @@ impl Config {
         let in_base = |files: BTreeMap<String, PathBuf>| {
             files.into_iter().map(|(name, path)| (name, base.join(path))).collect()
         };
+        let directory =
+            DirectorySettings { keeps_names: written.keep_names, secret: secret.clone() };
         let accounts =
             Accounts::open(secret, in_base(written.accounts), in_base(written.reader_keys))?;
         let admin = overrides.admin.or(written.admin);
         let grants = has_credentials.then_some(grants);
-        Ok(Self { accounts, listen, admin, api, grants, directory: DirectorySettings })
+        Ok(Self { accounts, listen, admin, api, grants, directory })
     }
 }
 
@@ -154,7 +160,9 @@ pub fn init(directory: &Path) -> Result<PathBuf, Failure> {
         write_new(&secret_file, &text, 0o600).map_err(unwritten)?;
     }
     let fingerprint = read_secret(&secret_file)?.fingerprint();
-    let text = format!("secret_file = \"{SECRET_FILE}\"\nfingerprint = \"{fingerprint}\"\n");
+    let text = format!(
+        "secret_file = \"{SECRET_FILE}\"\nfingerprint = \"{fingerprint}\"\nkeep_names = true\n"
+    );
     write_new(&config_file, &text, 0o644).map_err(unwritten)?;
     Ok(config_file)
 }

@@ -1,26 +1,90 @@
-//! Keeps the names of accounts on the ledger, and finds the name of an address.
+//! Keeps the names of accounts on the ledger, and finds the name of an address. It remembers which names are kept, so
+//! that a write between known names needs no request.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, fmt, sync::Arc, thread, time::Duration};
 
-use cairn_client::{PublicKey, writes::WriteRequest};
+use cairn_base::clock::Stopwatch;
+use cairn_client::{
+    Client, Error, ErrorCode, PublicKey, Sent, TransactionId,
+    directory::{self, NameList, Slot},
+};
+use parking_lot::Mutex;
 
-use crate::{call::Call, config::DirectorySettings, rejection::Rejection};
+use crate::{
+    LOG_TARGET,
+    accounts::cache::Cache,
+    call::Call,
+    config::DirectorySettings,
+    rejection::{LEDGER_UNAVAILABLE, NOT_POSSIBLE, Rejection},
+};
 
-#[derive(Debug)]
-pub(crate) struct Directory;
+/// A remembered name takes less than 300 bytes.
+const REMEMBERED_MAX: usize = 100_000;
+
+/// A replica asks so often whether a name was erased. An erasure is answered after this time, when all replicas know it.
+const ERASURES_CHECKED_EVERY: Duration = Duration::from_secs(5);
+
+/// A restore can drop entries, pruning can hide an erasure, and the members can change the policy or close the class.
+const REMEMBERED_FOR: Duration = Duration::from_secs(3600);
+
+pub(crate) struct Directory {
+    keeps_names: bool,
+    entries: directory::Directory,
+    memory: Mutex<Option<CheckedMemory>>,
+}
+
+/// What was read from the ledger since the last erasure of a name.
+struct Memory {
+    names: Cache<PublicKey, Arc<str>>,
+    /// The class of new entries, once it is read.
+    class: Mutex<Option<Class>>,
+    age: Stopwatch,
+}
+
+#[derive(Clone)]
+struct Class(Option<String>);
+
+struct CheckedMemory {
+    memory: Arc<Memory>,
+    erasure_mark: Option<TransactionId>,
+    /// The time since the mark was asked for.
+    checked: Stopwatch,
+}
 
 impl Directory {
-    pub(crate) fn new(_settings: &DirectorySettings) -> Self {
-        Self
+    pub(crate) fn new(settings: &DirectorySettings) -> Self {
+        let entries = directory::Directory::new(&settings.secret);
+        Self { keeps_names: settings.keeps_names, entries, memory: Mutex::new(None) }
     }
 
-    /// The requests that keep those of these names which the ledger lacks. They are sent before the write that names them.
+    /// Commits those of these names which the ledger lacks. A write waits for that, so no shares go to a name that is lost.
+    ///
+    /// Only a transient error stops that write. After any other, the name's next write tries again.
+    pub(crate) fn keep(&self, call: &Call<'_>, names: &[&str]) -> Result<(), Rejection> {
+        if !self.keeps_names {
+            return Ok(());
+        }
+        match self.commit_missing(call, names) {
+            Ok(_) => Ok(()),
+            // The outcome of an entry says nothing about that of the write.
+            Err(error) if error.is_transient() || matches!(error, Error::OutcomeUnknown { .. }) => {
+                let why = "nothing was sent, because the name of a new account was not kept";
+                Err(Rejection::own(LEDGER_UNAVAILABLE, format!("{why}: {error}")))
+            }
+            Err(error) => {
+                tracing::warn!(target: LOG_TARGET, %error, "the names of a write are not kept");
+                Ok(())
+            }
+        }
+    }
+
+    /// The same as [`Self::keep`], which leaves no request to the caller.
     pub(crate) fn new_entries(
         &self,
-        _call: &Call<'_>,
-        _names: &[&str],
-    ) -> Result<Vec<WriteRequest>, Rejection> {
-        Ok(Vec::new())
+        call: &Call<'_>,
+        names: &[&str],
+    ) -> Result<Vec<cairn_client::writes::WriteRequest>, Rejection> {
+        self.keep(call, names).map(|()| Vec::new())
     }
 
     /// The names of those keys that are accounts which the credential of the call may know.
@@ -29,8 +93,177 @@ impl Directory {
         call: &Call<'_>,
         keys: &[PublicKey],
     ) -> Result<HashMap<PublicKey, String>, Rejection> {
-        let known = call.spelled_names().into_iter().filter(|name| call.may_know(name));
-        let known = known.map(|name| (call.service.accounts.public_key(name), name.to_owned()));
-        Ok(known.filter(|(key, _)| keys.contains(key)).collect())
+        let accounts = &call.service.accounts;
+        let spelled = call.spelled_names().into_iter().chain(accounts.names_with_files());
+        let mut names: HashMap<_, _> =
+            spelled.map(|name| (accounts.public_key(name), name.to_owned())).collect();
+        let mut unknown =
+            Vec::from_iter(keys.iter().filter(|key| !names.contains_key(key)).copied());
+        if self.keeps_names && !unknown.is_empty() {
+            unknown.sort_unstable();
+            unknown.dedup();
+            names.extend(self.kept_names(call, unknown)?);
+        }
+        let named = keys.iter().filter_map(|key| names.remove_entry(key));
+        Ok(named.filter(|(_, name)| call.may_know(name)).collect())
+    }
+
+    /// Keeps these names, and returns the new entries.
+    pub(crate) fn enter(&self, call: &Call<'_>, names: &[&str]) -> Result<Vec<Sent>, Rejection> {
+        self.check_setting()?;
+        call.request.charge(names.len().saturating_sub(1))?;
+        Ok(self.commit_missing(call, names)?)
+    }
+
+    /// Up to `limit` names that pass a test, from the parameter `cursor` on.
+    pub(crate) fn list(
+        &self,
+        call: &Call<'_>,
+        limit: usize,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<NameList, Rejection> {
+        self.check_setting()?;
+        let invalid =
+            || Rejection::at("cursor", ErrorCode::CursorInvalid, "is no `next` of this list");
+        let from = call.parameters.text("cursor").map(str::parse).transpose();
+        let from = from.map_err(|()| invalid())?;
+        let key_of = |name: &str| call.service.accounts.public_key(name);
+        self.entries.list(call.client, from, limit, is_wanted, &key_of)?.ok_or_else(invalid)
+    }
+
+    /// Erases the name of an account, also without the setting. Returns its last erasure.
+    pub(crate) fn erase(&self, call: &Call<'_>, key: PublicKey) -> Result<Option<Sent>, Rejection> {
+        let erasure = self.entries.erase(call.client, key)?;
+        if erasure.is_some() {
+            thread::sleep(ERASURES_CHECKED_EVERY);
+        }
+        Ok(erasure)
+    }
+
+    fn check_setting(&self) -> Result<(), Rejection> {
+        let why = "this gateway does not keep the names of accounts: set `keep_names = true`, and enter the older ones with POST /v1/accounts";
+        self.keeps_names.then_some(()).ok_or_else(|| Rejection::own(NOT_POSSIBLE, why))
+    }
+
+    fn commit_missing(&self, call: &Call<'_>, names: &[&str]) -> cairn_client::Result<Vec<Sent>> {
+        let memory = self.memory(call.client);
+        let keyed = names.iter().map(|name| (*name, call.service.accounts.public_key(name)));
+        let mut unknown = Vec::from_iter(keyed.filter(|(_, key)| memory.names.get(key).is_none()));
+        if unknown.is_empty() {
+            return Ok(Vec::new());
+        }
+        unknown.sort_unstable();
+        unknown.dedup();
+        call.client.chain_for_terms()?;
+        let keys = Vec::from_iter(unknown.iter().map(|(_, key)| *key));
+        let slots = self.entries.slots(call.client, &keys)?;
+        let mut missing = Vec::new();
+        for ((name, key), slot) in unknown.into_iter().zip(slots) {
+            match slot.entry {
+                Some(_) => memory.names.insert(key, name.into()),
+                None => missing.push((name, slot)),
+            }
+        }
+        if missing.is_empty() {
+            return Ok(Vec::new());
+        }
+        match self.commit(call, &memory, &missing) {
+            // The members may have closed the class.
+            Err(Error::Rejected(_)) => {
+                *memory.class.lock() = None;
+                self.commit(call, &memory, &missing)
+            }
+            outcome => outcome,
+        }
+    }
+
+    fn commit(
+        &self,
+        call: &Call<'_>,
+        memory: &Memory,
+        missing: &[(&str, Slot)],
+    ) -> cairn_client::Result<Vec<Sent>> {
+        let Class(class) = self.class(call.client, memory)?;
+        let request = |(name, slot): &(&str, Slot)| {
+            let mut request = self.entries.entry(name, slot, class.as_deref());
+            request.end = Some(call.end.clone());
+            request
+        };
+        let outcomes = call.ledger.write_each(missing.iter().map(request).collect());
+        let mut sent = Vec::new();
+        for ((name, slot), outcome) in missing.iter().zip(outcomes) {
+            sent.extend(outcome?);
+            memory.names.insert(slot.account, (*name).into());
+        }
+        Ok(sent)
+    }
+
+    fn kept_names(
+        &self,
+        call: &Call<'_>,
+        keys: Vec<PublicKey>,
+    ) -> cairn_client::Result<HashMap<PublicKey, String>> {
+        let client = call.client;
+        let mut names = HashMap::new();
+        match client.chain_for_terms() {
+            Err(Error::Terms(_)) => return Ok(names),
+            result => result?,
+        };
+        let memory = self.memory(client);
+        let mut unknown = Vec::new();
+        for key in keys {
+            match memory.names.get(&key) {
+                Some(name) => drop(names.insert(key, name.to_string())),
+                None => unknown.push(key),
+            }
+        }
+        let key_of = |name: &str| call.service.accounts.public_key(name);
+        for (key, name) in self.entries.names(client, &unknown, &key_of)? {
+            memory.names.insert(key, name.as_str().into());
+            names.insert(key, name);
+        }
+        Ok(names)
+    }
+
+    /// Calls do not wait for each other, because the ledger takes one of their equal declarations.
+    fn class(&self, client: &Client, memory: &Memory) -> cairn_client::Result<Class> {
+        if let Some(class) = memory.class.lock().clone() {
+            return Ok(class);
+        }
+        let class = Class(self.entries.class(client)?);
+        Ok(memory.class.lock().insert(class).clone())
+    }
+
+    /// The memory, which has no name whose erasure was answered before this call.
+    fn memory(&self, client: &Client) -> Arc<Memory> {
+        let waited = Stopwatch::start();
+        let mut last = self.memory.lock();
+        if let Some(last) = &*last
+            && last.checked.elapsed() < ERASURES_CHECKED_EVERY + waited.elapsed()
+        {
+            return Arc::clone(&last.memory);
+        }
+        let checked = Stopwatch::start();
+        // After an error everything is forgotten, and the lookups of the callers decide whether it matters.
+        let mark = self.entries.erasure_mark(client).ok();
+        let valid = last.take().filter(|last| {
+            Some(last.erasure_mark) == mark && last.memory.age.elapsed() < REMEMBERED_FOR
+        });
+        let memory = valid.map_or_else(Memory::empty, |last| last.memory);
+        let erasure_mark = mark.flatten();
+        Arc::clone(&last.insert(CheckedMemory { memory, erasure_mark, checked }).memory)
+    }
+}
+
+impl Memory {
+    fn empty() -> Arc<Self> {
+        let names = Cache::new(REMEMBERED_MAX);
+        Arc::new(Self { names, class: Mutex::new(None), age: Stopwatch::start() })
+    }
+}
+
+impl fmt::Debug for Directory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Directory").field("keeps_names", &self.keeps_names).finish_non_exhaustive()
     }
 }

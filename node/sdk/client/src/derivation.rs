@@ -15,6 +15,7 @@ const PURPOSE: u32 = 9980;
 /// The second index.
 const SIGNING: u32 = 0;
 const READING: u32 = 1;
+const DIRECTORY: u32 = 2;
 
 /// SLIP-0010 has only hardened children for Ed25519.
 const HARDENED: u32 = 1 << 31;
@@ -26,6 +27,7 @@ pub struct MasterSecret {
     /// The beginnings of the paths, which all names share.
     signing: ExtendedKey,
     reading: ExtendedKey,
+    directory: ExtendedKey,
 }
 
 /// A private key with its chain code.
@@ -71,9 +73,24 @@ impl MasterSecret {
         format!("cairn-reader-secret-{}\n", Hash(self.reading.of_name(name).key))
     }
 
+    /// A signing key of the [directory](crate::directory).
+    pub(crate) fn directory_key(&self, index: u32) -> SigningKey {
+        self.directory.child(index).first_valid_key()
+    }
+
+    /// A symmetric key of the directory.
+    pub(crate) fn directory_bytes(&self, index: u32) -> [u8; 32] {
+        self.directory.child(index).key
+    }
+
     fn of(seed: Seed) -> Self {
         let purpose = ExtendedKey::master(seed.bytes()).child(PURPOSE);
-        Self { seed, signing: purpose.child(SIGNING), reading: purpose.child(READING) }
+        Self {
+            seed,
+            signing: purpose.child(SIGNING),
+            reading: purpose.child(READING),
+            directory: purpose.child(DIRECTORY),
+        }
     }
 }
 

@@ -1,18 +1,45 @@
-//! Reads of accounts.
+//! Reads of accounts, and their names.
 
-use cairn_client::{api::accounts::BalanceEntry, keys::address_of};
+mod sums;
 
+use cairn_client::{
+    ErrorCode, PublicKey, api::accounts::BalanceEntry, directory::NameList, keys::address_of,
+};
+
+pub(crate) use self::sums::sums;
 use super::{Answer, has_passed, holds, opening::opened};
 use crate::{
+    accounts::check_name,
     call::Call,
+    grants::{Mention, Role},
+    rejection::Rejection,
     reply::{Object, Reply},
 };
 
+const PAGE_SIZE: usize = 100;
+
 pub(crate) fn account(call: &Call<'_>) -> Answer {
-    let name = call.parameters.required("name")?;
-    let key = call.account()?;
-    let account = Object::default().text("name", &name).text("address", &address_of(&key));
-    Ok(Reply::of(account.text("public_key", &key)))
+    Ok(Reply::of(described(call.parameters.required("name")?, &call.account()?)))
+}
+
+pub(crate) fn list(call: &Call<'_>) -> Answer {
+    let list = listed(call, limit(call)?.unwrap_or(PAGE_SIZE))?;
+    let items = list.names.iter().map(|listed| described(&listed.name, &listed.key));
+    Ok(Reply::page(items.collect(), list.next.map(|next| next.to_string())))
+}
+
+pub(crate) fn enter(call: &Call<'_>) -> Answer {
+    let names = call.body.texts("names");
+    let sent = call.service.directory.enter(call, &names)?;
+    let items = names.iter().map(|name| described(name, &call.service.accounts.public_key(name)));
+    Ok(Reply { sent, ..Reply::page(items.collect(), None) })
+}
+
+pub(crate) fn erase_name(call: &Call<'_>) -> Answer {
+    let Some(erasure) = call.service.directory.erase(call, call.account()?)? else {
+        return Err(Rejection::at("name", ErrorCode::NotFound, "is not kept on the ledger"));
+    };
+    Ok(Reply { sent: vec![erasure], ..Reply::of(Object::default().committed(&erasure)) })
 }
 
 pub(crate) fn balances(call: &Call<'_>) -> Answer {
@@ -35,10 +62,15 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
 
 pub(crate) fn statement(call: &Call<'_>) -> Answer {
     let page = call.ledger.statement(&call.account()?, call.current_query()?)?;
+    let parties = page.items.iter().flat_map(|entry| &entry.movement.counterparties);
+    let names = call.service.directory.names(call, &Vec::from_iter(parties.copied()))?;
     let mut items = Vec::new();
     for (entry, of_hold) in page.items.iter().zip(holds::statement_fields(call, &page.items)?) {
         let movement = &entry.movement;
         let metadata = entry.metadata.as_deref().map(|it| it.get());
+        let named =
+            movement.counterparties.iter().filter_map(|key| Some(described(names.get(key)?, key)));
+        let named = Vec::from_iter(named);
         let item = Object::default()
             .text("transaction_id", &movement.transaction_id)
             .text("asset_id", &movement.asset_id)
@@ -53,7 +85,32 @@ pub(crate) fn statement(call: &Call<'_>) -> Answer {
                 opened(call, &movement.transaction_id, "metadata", metadata)?,
             )
             .flag("erased", entry.erased.is_some());
+        let item = if named.is_empty() { item } else { item.list("counterparty_accounts", named) };
         items.push(item.and(of_hold));
     }
     Ok(Reply::page(items, page.next_cursor))
+}
+
+fn described(name: &str, key: &PublicKey) -> Object {
+    Object::default().text("name", &name).text("address", &address_of(key)).text("public_key", key)
+}
+
+fn limit(call: &Call<'_>) -> Result<Option<usize>, Rejection> {
+    match call.parameters.parsed("limit") {
+        Some(0) => Err(Rejection::at("limit", ErrorCode::ParamInvalid, "must be at least 1")),
+        limit => Ok(limit),
+    }
+}
+
+/// The accounts with the parameter `prefix` that the credential may read.
+fn listed(call: &Call<'_>, limit: usize) -> Result<NameList, Rejection> {
+    let prefix = call.parameters.text("prefix").unwrap_or_default();
+    if check_name(prefix).is_err() && check_name(&format!("{prefix}a")).is_err() {
+        let why = "must be the beginning of a name, such as `customers:`";
+        return Err(Rejection::at("prefix", ErrorCode::ParamInvalid, why));
+    }
+    call.service.directory.list(call, limit, |name| {
+        let mention = Mention { field: String::new(), role: Role::Holder, name: Some(name) };
+        name.starts_with(prefix) && call.authorize_also(&[mention]).is_ok()
+    })
 }

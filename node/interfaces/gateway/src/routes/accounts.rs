@@ -1,10 +1,18 @@
-//! Accounts, their balances and their statements.
+//! Accounts, their names, their balances and their statements.
 
 use super::*;
 use crate::handlers::accounts;
 
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/listAccounts", path: "/v1/accounts", summary: "The accounts whose names are kept, the oldest first",
+        parameters: &[PREFIX, LIMIT, CURSOR], answer: Object(&ACCOUNT_PAGE), handler: Direct(accounts::list), ..GET },
+    Route { label: "gateway/keepNames", path: "/v1/accounts", summary: "Keeps names that no write has mentioned since `keep_names` was set",
+        action: Action::Create, body: Some(&NEW_NAMES), answer: Object(&ACCOUNT_PAGE), handler: Direct(accounts::enter), ..POST },
+    Route { label: "gateway/eraseName", path: "/v1/accounts/{name}/erase-name", summary: "Erases the name of an account, and leaves its shares",
+        action: Action::Authority, parameters: &[SIGNING_ACCOUNT], body: Some(&NAME_ERASURE), handler: Direct(accounts::erase_name), ..POST },
+    Route { label: "gateway/sumBalances", path: "/v1/balances", summary: "What the listed accounts have together, of each asset",
+        parameters: &[PREFIX, OF_ASSET, UNTIL, ACCOUNTS_OF_PAGE, CURSOR], answer: Object(&SUMS), handler: Direct(accounts::sums), ..GET },
     Route { label: "gateway/getAccount", path: "/v1/accounts/{name}", summary: "The address of an account",
         parameters: &[ACCOUNT], answer: Object(&ADDRESS), handler: Direct(accounts::account), ..GET },
     Route { label: "gateway/listBalances", path: "/v1/accounts/{name}/balances", summary: "What an account has of each asset",
@@ -13,6 +21,38 @@ pub(super) static ROUTES: &[Route] = &[
         parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, ORDER, READER, SINCE, UNTIL], answer: Object(&STATEMENT_PAGE),
         handler: Direct(accounts::statement), ..GET },
 ];
+
+const PREFIX: Field =
+    optional("prefix", Text, "Only names that begin with it, such as `customers:`");
+
+const ACCOUNTS_OF_PAGE: Field = optional(
+    "limit",
+    Integer(1000),
+    "The most accounts of a page; add up the pages. Without it, one answer has up to 10,000 accounts",
+);
+
+const NEW_NAMES: Schema = Schema {
+    name: "NewNames",
+    fields: &[required("names", List(&Name(Signer)), "Up to 100 accounts")],
+};
+
+const NAME_ERASURE: Schema = Schema { name: "NameErasure", fields: &[] };
+
+#[rustfmt::skip]
+const SUM: Schema = Schema { name: "BalanceSum", fields: &[
+    ASSET_ID,
+    required("amount",   Amount, "What the accounts own, without holds and joint outputs"),
+    optional("held",     Amount, "What they have put into open holds"),
+    optional("incoming", Amount, "What open holds have for them"),
+]};
+
+#[rustfmt::skip]
+const SUMS: Schema = Schema { name: "BalanceSums", fields: &[
+    items(List(&Object(&SUM))),
+    required("accounts", NUMBER, "How many accounts were added up"),
+    optional("height",   NUMBER, "The block at which all pages are true; left out with `until`, and on shards"),
+    NEXT,
+]};
 
 #[rustfmt::skip]
 const ADDRESS: Schema = Schema { name: "Account", fields: &[
@@ -39,8 +79,12 @@ const STATEMENT_ENTRY: Schema = Schema { name: "StatementEntry", fields: &[
     required("amount",         Amount, "The change of the balance; negative for a payment"),
     required("balance",        Amount, "The balance after it"),
     required("counterparties", TEXTS,  "Up to 16 addresses on the other side"),
+    optional("counterparty_accounts", List(&Object(&ADDRESS)), "Those of them that are own accounts, if a grant names them"),
     SHOWN_METADATA, ERASED,
 ]};
+
+const ACCOUNT_PAGE: Schema =
+    Schema { name: "AccountPage", fields: &[items(List(&Object(&ADDRESS))), NEXT] };
 
 const BALANCE_PAGE: Schema =
     Schema { name: "BalancePage", fields: &[items(List(&Object(&BALANCE))), NEXT] };

@@ -1,0 +1,233 @@
+"""An organisation lists its accounts, sums them, sees their names, and erases a name."""
+
+import json
+import unittest
+from contextlib import ExitStack
+from pathlib import Path
+
+from waiting import until
+
+from gateways import BASE_PORT, Caller, Json, Ledger, Replica, configure, request, run, wait_until_ready
+
+PORT = BASE_PORT + 170
+GRANTS = """
+[api.keys]
+file = "api-keys.toml"
+
+[[grants]]
+key = "admin"
+accounts = ["*"]
+actions = ["*"]
+
+[[grants]]
+key = "shop"
+accounts = ["customers:"]
+recipients = ["tills:"]
+actions = ["read", "transfer"]
+"""
+
+
+def pages(api: Caller, path: str) -> list[Json]:
+    found = [api.get(path)]
+    while "next" in found[-1]:
+        found.append(api.get(f"{path}&cursor={found[-1]['next']}"))
+    return found
+
+
+def names(api: Caller, query: str = "") -> list[str]:
+    return sorted(account["name"] for page in pages(api, f"accounts?{query}") for account in page["items"])
+
+
+def pay(api: Caller, asset: str, payer: str, to: str, amount: str = "1") -> Json:
+    return api.post("transfers", {"asset": asset, "from": payer, "to": to, "amount": amount})
+
+
+def counterparties(api: Caller, name: str) -> list[list[str]]:
+    rows = api.get(f"accounts/{name}/statement")["items"]
+    return [[account["name"] for account in row.get("counterparty_accounts", [])] for row in rows]
+
+
+class WithLedger(unittest.TestCase):
+    ledger: Ledger
+
+    def setUp(self) -> None:
+        self.stack = self.enterContext(ExitStack())
+
+    def serve(self, config: Path, number: int = 0) -> Caller:
+        return Caller(Replica(self.stack, config, PORT + 10 + 2 * number, self.ledger.urls).port)
+
+    def cairn(self, *arguments: object) -> str:
+        result = run(*arguments, f"--url={self.ledger.urls}")
+        self.assertEqual(result.returncode, 0, result.stderr)
+        return result.stdout
+
+
+class Names(WithLedger):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.ledger = Ledger(cls.enterClassContext(ExitStack()), PORT, 1)
+
+    def test_a_mistyped_name_is_found_and_everything_moves_to_a_new_secret(self) -> None:
+        config = configure(self.stack)
+        first = self.serve(config)
+        points, miles = first.create("treasury", "100"), first.create("airline", "50")
+        pay(first, points, "treasury", "customers:4711", "10")
+        pay(first, points, "treasury", "custmers:4711", "7")
+        pay(first, miles, "airline", "customers:4712", "5")
+
+        old, new = self.serve(config, 1), self.serve(configure(self.stack), 2)
+        everybody = ["airline", "custmers:4711", "customers:4711", "customers:4712", "treasury"]
+        self.assertEqual([names(old), names(old, "limit=2"), names(new)], [everybody, everybody, []])
+        self.assertEqual(counterparties(old, "treasury")[1:], [["customers:4711"], ["custmers:4711"]])
+        pay(old, points, "custmers:4711", "customers:4711", "7")
+        customers = old.get("balances?prefix=customers:")
+        self.assertEqual({row["asset_id"]: row["amount"] for row in customers["items"]}, {points: "17", miles: "5"})
+        self.assertEqual(customers["accounts"], 2)
+
+        before = old.get("balances")["items"]
+        for account in new.post("accounts", {"names": names(old)})["items"]:
+            for row in old.get(f"accounts/{account['name']}/balances")["items"]:
+                move = {"asset": row["asset_id"], "amount": row["amount"], "to_address": account["address"]}
+                if row["amount"] != "0":
+                    old.post("transfers", move | {"from": account["name"]})
+        self.assertEqual((names(new), new.get("balances")["items"]), (everybody, before))
+        self.assertLessEqual({row["amount"] for row in old.get("balances")["items"]}, {"0"})
+        self.assertEqual(counterparties(new, "treasury"), [[]], "the names of another secret")
+
+    def test_the_pages_of_a_sum_are_true_at_one_height(self) -> None:
+        api = self.serve(configure(self.stack))
+        asset = api.create("a", "10")
+        pay(api, asset, "a", "b")
+        first = api.get("balances?limit=1")
+        pay(api, asset, "a", "b", "4")
+        second = api.get(f"balances?limit=1&cursor={first['next']}")
+        self.assertEqual([page["items"][0]["amount"] for page in (first, second)], ["9", "1"])
+        self.assertEqual((first["height"], "next" in second), (second["height"], False))
+        for query, field in [("limit=0", "limit"), ("prefix=A", "prefix"), ("cursor=1", "cursor")]:
+            self.assertEqual(api.ask("GET", f"accounts?{query}").problem[::2], (400, field))
+
+    def test_a_grant_lists_sums_and_names_only_its_accounts(self) -> None:
+        config = configure(self.stack, GRANTS)
+        keys = [json.loads(run("key", "api", "--name", name, "-o", "json").stdout) for name in ("admin", "shop")]
+        config.with_name("api-keys.toml").write_text("\n".join(key["line"] for key in keys))
+        port = self.serve(config).port
+        admin, shop = (Caller(port, key["key"]) for key in keys)
+        asset = admin.create("treasury", "100")
+        pay(admin, asset, "treasury", "customers:1", "10")
+        pay(shop, asset, "customers:1", "tills:1", "3")
+        self.assertEqual(names(shop), ["customers:1"])
+        self.assertEqual(shop.get("balances")["items"], [{"asset_id": asset, "amount": "7"}])
+        self.assertEqual(counterparties(shop, "customers:1"), [[], ["tills:1"]])
+        self.assertEqual(shop.ask("POST", "accounts/customers:1/erase-name", {}).status, 403)
+
+    def test_an_erased_name_is_gone_until_a_write_at_any_replica_has_it(self) -> None:
+        config = configure(self.stack)
+        api, replica = self.serve(config), self.serve(config, 1)
+        asset = api.create("treasury", "100")
+        for _ in range(2):
+            pay(replica, asset, "treasury", "customers:ann")
+        entries = self.entries()
+        text = json.dumps(entries)
+        account = api.get("accounts/customers:ann")
+        for secret in ["customers", b"customers".hex(), account["public_key"]]:
+            self.assertNotIn(secret, text)
+
+        # A stranger keeps a copy where the entries are.
+        stranger = config.with_name("stranger.key")
+        run("key", "new", "--out", stranger)
+        copy = json.dumps({"encrypted": entries[0]["metadata"]["encrypted"]})
+        to = f"--to={entries[0]['public_keys'][0]}"
+        self.cairn("asset", "create", f"--key={stranger}", '--data={"a":1}', f"--metadata={copy}", to)
+        self.assertEqual(names(api), ["customers:ann", "treasury"])
+
+        api.post("accounts/customers:ann/erase-name", {})
+        self.assertEqual((names(replica), counterparties(replica, "treasury")[-1]), (["treasury"], []))
+        path = f"/api/v2/transactions/{entries[0]['transaction_id']}"
+        until("the entry is erased", lambda: "encrypted" not in request(PORT, "GET", path).text)
+        self.assertEqual(api.ask("POST", "accounts/nobody/erase-name", {}).problem, (404, "NOT_FOUND", "name"))
+        pay(replica, asset, "treasury", "customers:ann")
+        self.assertEqual(names(api), ["customers:ann", "treasury"])
+
+    def entries(self) -> list[Json]:
+        """The newest entry of the ledger first."""
+        outputs = request(PORT, "GET", "/api/v2/outputs?kind=statement&sort=-height&limit=2").json["items"]
+        self.assertEqual([len(output["metadata"]["encrypted"]) for output in outputs], [320, 320])
+        return list(outputs)
+
+    def test_an_existing_gateway_keeps_no_names_until_it_is_told_to(self) -> None:
+        config = configure(self.stack)
+        text = config.read_text()
+        config.write_text(text.replace("keep_names = true\n", ""))
+        old = self.serve(config)
+        height = request(PORT, "GET", "/api/v2/status").json["height"]
+        self.assertEqual(old.post("assets", {"issuer": "treasury", "data": {"a": 1}})["height"], height + 1)
+        self.assertEqual(old.ask("GET", "accounts").problem, (409, "NOT_POSSIBLE", None))
+        config.write_text(text)
+        new = self.serve(config, 1)
+        self.assertEqual(names(new), [])
+        for _ in range(2):
+            new.post("accounts", {"names": ["treasury", "treasury"]})
+        self.assertEqual(names(new), ["treasury"])
+
+    def test_payments_between_known_names_write_no_entry(self) -> None:
+        api = self.serve(configure(self.stack))
+        asset = api.create("treasury", "100")
+        pay(api, asset, "treasury", "customers:1")
+        heights = [pay(api, asset, "treasury", "customers:1")["height"] for _ in range(3)]
+        self.assertEqual(heights, list(range(heights[0], heights[0] + 3)))
+
+
+class RestrictedLedger(WithLedger):
+    def setUp(self) -> None:
+        super().setUp()
+        self.ledger = Ledger(self.stack, PORT, 1)
+        self.home = self.ledger.folder / "validator-0"
+
+    def test_names_are_kept_under_every_policy(self) -> None:
+        member = f"--key={self.ledger.folder}/members/validator-0.key"
+        self.cairn("policy", "vote", "--assets=classes-only", member)
+        api = self.serve(configure(self.stack))
+        api.post("classes", {"name": "points", "administrator": "treasury"})
+        self.assertEqual(names(api), ["treasury"])
+
+        self.cairn("policy", "vote", "--nobody-makes-classes", member)
+        late_config = configure(self.stack)
+        late = self.serve(late_config, 1)
+        late.post("accounts", {"names": ["ann"]})
+        refusal = late.ask("POST", "accounts/ann/erase-name", {})
+        self.assertEqual((refusal.problem[:2], names(late)), ((409, "NOT_POSSIBLE"), ["ann"]))
+        self.assertIn("class_makers", refusal.json["detail"])
+
+        self.cairn("erase", refusal.json["detail"].split()[0], "--vote", "--yes", member)
+        until("the election has erased it", lambda: names(late) == [])
+        restarted = self.serve(late_config, 2)
+        restarted.post("accounts", {"names": ["ann"]})
+        self.assertEqual(names(restarted), ["ann"])
+
+    def test_a_closed_class_stops_no_write(self) -> None:
+        api = self.serve(configure(self.stack))
+        asset = api.create("treasury", "100")
+        [kept] = request(PORT, "GET", "/api/v2/classes").json["items"]
+        self.cairn("class", "close", kept["name"], "--yes", f"--key={self.ledger.folder}/members/validator-0.key")
+        pay(api, asset, "treasury", "ann")
+        self.assertEqual(names(api), ["ann", "treasury"])
+
+    def test_pruned_names_stop_lists_and_no_payments(self) -> None:
+        config = configure(self.stack)
+        api = self.serve(config)
+        asset = api.create("treasury", "100")
+        for _ in range(24):
+            pay(api, asset, "treasury", "ann")
+        backup = self.ledger.folder / "backup"
+        self.assertEqual(run("backup", "create", f"--destination={backup}", f"--admin=127.0.0.1:{PORT + 2}").returncode, 0)
+        self.assertEqual(run("backup", "verify", backup).returncode, 0)
+        validator = self.ledger.validators[0]
+        validator.stop()
+        with (self.home / "cairn.toml").open("a") as file:
+            file.write(f"\n[retention]\nsize = '1 KB'\nbackup = '{backup}'\n")
+        validator.start()
+        wait_until_ready(PORT + 2)
+        replica = self.serve(config, 1)
+        until("the entries are pruned", lambda: replica.ask("GET", "accounts").status == 410)
+        pay(replica, asset, "ann", "bob")
+        self.assertEqual(replica.post("accounts", {"names": ["ann", "bob"]})["items"][1]["name"], "bob")
