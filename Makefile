@@ -60,6 +60,7 @@ e2e: ## Runs the scenarios on a real Kubernetes; SCENARIO= names some
 bench: ## Measures the transactions a second of four validators; BENCH= has the flags
 	cargo build --release --locked --bin cairn --bin cairn-bench
 	$(if $(BENCH),,$(TARGET)/release/cairn-bench --cairn $(TARGET)/release/cairn --library 40000)
+	$(if $(BENCH),,e2e/suites/gateway/rate.sh $(TARGET)/release/cairn)
 	$(TARGET)/release/cairn-bench --cairn $(TARGET)/release/cairn $(BENCH)
 
 release: release-files ## Builds programs, packages, images, charts, clients and the site into one folder

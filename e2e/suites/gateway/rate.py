@@ -1,4 +1,5 @@
-"""Measures the payments a second from one account through one gateway, as `cairn-bench --library` does for the library.
+"""Measures the payments a second from one account through one gateway, as `cairn-bench --library` does for the library,
+and what groups, a large payout and lists cost.
 
 One thread drives all connections, so that the callers leave the processor to the gateway and the validators.
 Usage: rate.sh PATH/TO/cairn [--help]
@@ -11,9 +12,12 @@ import selectors
 import socket
 import statistics
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
+
+import workloads
 
 from gateways import BASE_PORT, Caller, Ledger, Process, Replica, configure, wait_until_ready
 
@@ -119,12 +123,26 @@ def measure(payer: Payer, processes: list[Process], seconds: float, callers: int
     )
 
 
+def print_workloads(ledger: Ledger, api: Caller, callers: int) -> None:
+    groups = 10 * callers
+    cost = workloads.purchases(ledger, api, "purchases", groups, callers)
+    print(f"groups with a common payer: {groups / cost.blocks:.1f} a block, {cost.requests / groups:.1f} requests each")
+    cost = workloads.payout(ledger, api, "payout", 5000)
+    print(f"paying out 4,500 of 5,000 receipts: {cost.requests} requests, {cost.blocks} blocks")
+    count = 20 * workloads.LIST_MAX
+    with ThreadPoolExecutor(4) as pool:
+        start = time.monotonic()
+        list(pool.map(lambda number: workloads.creations(ledger, api, f"issuers:{number}", count // 4), range(4)))
+    print(f"creations in lists of 1,000, by four callers: {count / (time.monotonic() - start):.0f} a second")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--callers", type=int, default=64, help="connections")
     parser.add_argument("--validators", type=int, default=4, help="at most 5")
     parser.add_argument("--seconds", type=float, default=5, help="length of a window")
     parser.add_argument("--rounds", type=int, default=3, help="windows without and with an Idempotency-Key")
+    parser.add_argument("--only-transfers", action="store_true", help="for a release without lists")
     flags = parser.parse_args()
     with ExitStack() as stack:
         ledger = Ledger(stack, BASE_PORT, flags.validators)
@@ -141,6 +159,8 @@ def main() -> None:
             medians = (statistics.median(getattr(it, name) for it in measured) for name in columns)
             print("yes  " if has_keys else "no   ", *(f"{it:>12.1f}" for it in medians))
         print(f"The gateway had at most {gateway.peak_mebibytes()} MiB.")
+        if not flags.only_transfers:
+            print_workloads(ledger, Caller(gateway.port), flags.callers)
 
 
 if __name__ == "__main__":

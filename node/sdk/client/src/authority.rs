@@ -1,6 +1,6 @@
 //! The acts of a class's authority: freezes, reassignments and withdrawals.
 
-use cairn_api_types::registers::Freezes;
+use cairn_api_types::registers::{Freezes, Standing};
 use cairn_base::clock;
 use cairn_ledger::{
     register::{Act, Freeze, REASON, RegisterTerms, Revision},
@@ -16,7 +16,7 @@ use crate::{
     idempotency::{Earlier, key_of},
     moves::public_keys,
     sending::is_overtaken,
-    transfer::output_of,
+    transfer::{covering, output_of},
     unspent::sum,
 };
 
@@ -25,6 +25,9 @@ const SIGNATURES_MAX: usize = 128;
 
 /// How often an act chooses its outputs, or a freeze its number, when another transaction comes first.
 const ATTEMPTS_MAX: usize = 10;
+
+/// The reason of a reassignment that changes no owner.
+const MERGE_REASON: &str = "merges outputs for an act of the authority";
 
 /// What a freeze stops.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -284,7 +287,7 @@ impl Client {
         self.chain_for_registers()?;
         let standing = self.standing(&act.asset)?;
         let power = act.power();
-        if standing.authority.is_none_or(|it| !it.may.contains(&power)) {
+        if standing.authority.as_ref().is_none_or(|it| !it.may.contains(&power)) {
             return Err(TermsError::NoPower(power, act.asset).into());
         }
         if act.takes_all() && !standing.rules.has_one_share() {
@@ -294,9 +297,65 @@ impl Client {
             return Err(TermsError::OneParty(act.from).into());
         }
         let spent = self.taken(act, SIGNATURES_MAX / signers.len())?;
-        let Some(Unspent { spend: owned, .. }) = spent.first() else { return Ok(None) };
-        let held = sum(&spent);
-        let amount = act.amount.unwrap_or(sum(&spent));
+        if spent.is_empty() {
+            return Ok(None);
+        }
+        self.act_on(&spent, act, &standing, signers).map(Some)
+    }
+
+    /// The transactions that have to merge the owner's outputs, so that one act can take its amount. They are
+    /// reassignments to the owner itself.
+    ///
+    /// # Errors
+    /// [`PaymentError::TooManyOutputs`] if merges are needed, and the authority may not reassign.
+    pub(crate) fn merges_for_act(
+        &self,
+        act: &AuthorityAct,
+        signers: &[PublicKey],
+    ) -> Result<Vec<Prepared>> {
+        let Some(amount) = act.amount.filter(|_| act.named.is_none()) else {
+            return Ok(Vec::new());
+        };
+        let standing = self.standing(&act.asset)?;
+        let may = |power| {
+            standing.authority.as_ref().is_some_and(|authority| authority.may.contains(&power))
+        };
+        let most = SIGNATURES_MAX / signers.len();
+        let mut outputs = self.owned_alone(act)?;
+        outputs.sort_by_key(|output| std::cmp::Reverse(output.amount));
+        let needed = covering(&outputs, amount).filter(|needed| needed.len() > most);
+        let Some(needed) =
+            needed.filter(|_| may(act.power()) && act.to != Some(Condition::Ed25519(act.from)))
+        else {
+            return Ok(Vec::new());
+        };
+        if !may(Power::Reassign) {
+            let payable = sum(&needed[..most]);
+            return Err(PaymentError::TooManyOutputs {
+                outputs: needed.len(),
+                fitting: most,
+                payable,
+                merge: None,
+            }
+            .into());
+        }
+        let merge =
+            AuthorityAct::reassign(act.asset, act.from, Condition::Ed25519(act.from), MERGE_REASON);
+        needed.chunks(most).map(|spent| self.act_on(spent, &merge, &standing, signers)).collect()
+    }
+
+    /// The transaction of an act that spends at least one output.
+    fn act_on(
+        &self,
+        spent: &[Unspent],
+        act: &AuthorityAct,
+        standing: &Standing,
+        signers: &[PublicKey],
+    ) -> Result<Prepared> {
+        let power = act.power();
+        let owned = &spent[0].spend;
+        let held = sum(spent);
+        let amount = act.amount.unwrap_or(held);
         let mut outputs =
             vec![Share { amount, condition: act.to.clone().unwrap_or(owned.condition.clone()) }];
         outputs.extend(
@@ -308,7 +367,7 @@ impl Client {
         own.authority = Some(Act { act: power, from: owned.owners.clone() });
         own.reverses = act.reverses;
         if let Some(class) =
-            standing.class.filter(|_| standing.rules.records && power == Power::Withdraw)
+            standing.class.clone().filter(|_| standing.rules.records && power == Power::Withdraw)
         {
             (own.revision, own.register) = (
                 Some(Revision { number: standing.revision + 1, class }),
@@ -333,11 +392,9 @@ impl Client {
         };
         let spends: Vec<_> = spent.iter().map(by_authority).collect();
         let metadata = own.add_to(&metadata).and_then(|it| add_salt(&it, clock::random()));
-        Ok(Some(
-            metadata
-                .and_then(|it| build::prepare(act.asset, &it, &spends, &outputs))
-                .map_err(PaymentError::Build)?,
-        ))
+        Ok(metadata
+            .and_then(|it| build::prepare(act.asset, &it, &spends, &outputs))
+            .map_err(PaymentError::Build)?)
     }
 
     /// The outputs for one transaction. The ledger compares their amounts, and their owners with the term `from`.

@@ -1,6 +1,9 @@
 //! Creates an asset, or issues more of one.
 
-use std::fmt::Display;
+use std::{
+    collections::{HashMap, HashSet, hash_map::Entry},
+    fmt::Display,
+};
 
 use cairn_base::clock;
 use cairn_ledger::{
@@ -239,9 +242,10 @@ impl Client {
         asset: &Create,
         issuer: &SigningKey,
         term: Option<&Term>,
+        classes: &mut KnownClasses,
     ) -> Result<Prepared> {
         let given = Creation { term, ..Creation::given(asset, issuer.public(), Some(issuer))? };
-        given.completed(self)?.prepare()
+        given.completed(self, classes)?.prepare()
     }
 
     fn unsent<'a>(
@@ -256,7 +260,7 @@ impl Client {
             && self.1.is_none()
             && asset.idempotency_key.is_none()
             && asset.seals.is_empty();
-        match given.clone().completed(self) {
+        match given.clone().completed(self, &mut KnownClasses::default()) {
             Err(Error::Transient(Transient::NoAnswer(_))) if is_plain => {
                 self.notify(&Notice::Unsalted);
                 Ok(given)
@@ -292,6 +296,15 @@ impl Client {
     }
 }
 
+/// What creations that are sent together read only once.
+#[derive(Default)]
+pub(crate) struct KnownClasses {
+    /// By the asset of a further issue, the name of the class, and whether it was confirmed for data.
+    classes: HashMap<(Option<TransactionId>, Option<String>, bool), Option<Class>>,
+    /// The assets that statements are about.
+    subjects: HashSet<TransactionId>,
+}
+
 /// The fields of an asset in clear, and their protection.
 #[derive(Clone)]
 pub(crate) struct Creation<'a> {
@@ -310,7 +323,8 @@ pub(crate) struct Creation<'a> {
 
 impl<'a> Creation<'a> {
     pub(crate) fn of(client: &Client, asset: &'a Create, issuer: &'a SigningKey) -> Result<Self> {
-        Self::given(asset, issuer.public(), Some(issuer))?.completed(client)
+        Self::given(asset, issuer.public(), Some(issuer))?
+            .completed(client, &mut KnownClasses::default())
     }
 
     /// The fields as the caller gave them.
@@ -335,16 +349,25 @@ impl<'a> Creation<'a> {
     }
 
     /// Adds terms, protection and the idempotency key.
-    fn completed(self, client: &Client) -> Result<Self> {
+    fn completed(self, client: &Client, known: &mut KnownClasses) -> Result<Self> {
         let Self { asset, issuer, .. } = self;
         // The ledger also takes the id of a transfer, and no asset would show that statement.
         if let Some(Subject::Asset(subject)) = asset.terms.about
+            && !known.subjects.contains(&subject)
             && let Err(error @ (Error::NotFound(NotFound::IsTransfer { .. }) | Error::Transient(_))) =
                 client.origin(&subject)
         {
             return Err(error);
         }
-        let class = client.class_of(asset)?;
+        if let Some(Subject::Asset(subject)) = asset.terms.about {
+            known.subjects.insert(subject);
+        }
+        let source =
+            (asset.terms.issue, asset.class.clone(), cairn_seal::has_data(&asset.content()));
+        let class = match known.classes.entry(source) {
+            Entry::Occupied(class) => class.get().clone(),
+            Entry::Vacant(place) => place.insert(client.class_of(asset)?).clone(),
+        };
         let terms = Terms { class: class.as_ref().map(Class::reference), ..asset.terms.clone() };
         let mut metadata = client.with_terms(&self.metadata, &terms)?;
         let protection = match terms.issue {

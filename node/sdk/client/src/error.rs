@@ -87,6 +87,7 @@ impl Error {
             // The outcome of a merge does not change who owns what.
             Self::Payment(error) => match &**error {
                 PaymentError::MergeFailed(Self::OutcomeUnknown { .. })
+                | PaymentError::KeyUnread(_)
                 | PaymentError::Contended(_) => true,
                 PaymentError::MergeFailed(cause) | PaymentError::HeightUnknown(cause) => {
                     cause.is_transient()
@@ -119,6 +120,12 @@ impl Error {
     pub(crate) fn refused(refusal: Refusal) -> Self {
         let code = ErrorCode::named(refusal.code());
         PaymentError::Invalid(refusal, code).into()
+    }
+
+    /// Whether the keys that pay have too little.
+    pub(crate) fn is_short(&self) -> bool {
+        let Self::Payment(cause) = self else { return false };
+        matches!(**cause, PaymentError::Insufficient { .. } | PaymentError::NothingHeld { .. })
     }
 
     /// A copy for other calls, if no validator serves this client, whatever it asks.

@@ -26,10 +26,15 @@ impl Client {
             let code = ErrorCode::named(refusal.code());
             PaymentError::Invalid(refusal, code)
         })?;
-        let id = members[0].id();
         members.iter().for_each(|member| self.note_inputs(member));
+        self.send_members(&members, wait)
+    }
+
+    /// The same for members that are known to be one whole group.
+    pub(crate) fn send_members(&self, members: &[Parsed], wait: Wait) -> Result<Vec<Sent>> {
+        let id = members[0].id();
         self.notify(&Notice::Sending(id));
-        let sent = self.post_group(&members, wait);
+        let sent = self.post_group(members, wait);
         self.notify(&Notice::SendingEnded(id));
         sent.inspect(|sent| self.advance_to(sent[0].height.unwrap_or(Height(0))))
     }
@@ -94,6 +99,13 @@ pub fn signed_unit(members: &[impl AsRef<[u8]>]) -> Result<Vec<Parsed>, Refusal>
     whole(members)
 }
 
+/// The reason of the member that has caused a refusal.
+pub(crate) fn cause_of(reports: &[Report]) -> Option<&Reason> {
+    let consequences = [ErrorCode::GroupRefused, ErrorCode::GroupIncomplete];
+    let reasons = reports.iter().filter_map(|report| report.reason.as_ref());
+    reasons.min_by_key(|reason| consequences.contains(&reason.code))
+}
+
 /// What one validator says about the group.
 fn outcome(answer: &Response, members: &[Parsed]) -> Result<Vec<Sent>> {
     if !answer.is_success() {
@@ -104,9 +116,7 @@ fn outcome(answer: &Response, members: &[Parsed]) -> Result<Vec<Sent>> {
         let fault = Fault::ReportCount { sent: members.len(), reports: reports.len() };
         return Err(answer.invalid(fault));
     }
-    let reasons = reports.iter().filter_map(|report| report.reason.as_ref());
-    let consequences = [ErrorCode::GroupRefused, ErrorCode::GroupIncomplete];
-    let Some(cause) = reasons.min_by_key(|reason| consequences.contains(&reason.code)) else {
+    let Some(cause) = cause_of(&reports) else {
         let sent = reports.iter().zip(members).map(|(report, member)| {
             Ok(Sent { asset: member.asset(), ..Sent::of(report, answer, member.bytes())? })
         });

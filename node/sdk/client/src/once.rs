@@ -50,7 +50,8 @@ impl Client {
         let step = |(write, signer): &(Write<'_>, &SigningKey)| {
             Step::new(write.change(), Arc::new(signer.with_entropy(clock::random())))
         };
-        self.write(WriteRequest::new(writes.iter().map(step).collect(), name.cloned()))
+        let request = WriteRequest::new(writes.iter().map(step).collect(), name.cloned());
+        self.write(WriteRequest { returns_expired_escrows: false, ..request })
     }
 }
 

@@ -1,16 +1,19 @@
 //! Transfers: each call pays once. It chooses unspent outputs, and chooses again if another payment has
 //! spent them first.
 //!
-//! `calls` puts a payment into the `queue` of its keys and asset, whose `round`s send chains of payments. `payer` makes
-//! a payment that no chain can, and `attempt` finds the outcome of one transaction for both.
+//! `calls` puts a payment, or a `request` of any steps, into the `queue` of its accounts, whose `round`s send chains of
+//! them. `payer` makes a payment that no chain can, `merger` reshapes outputs, and `attempt` finds the outcome of one
+//! transaction.
 
 mod attempt;
 mod calls;
+mod merger;
 mod order;
 mod payer;
 mod payment;
 mod prepare;
 mod queue;
+mod request;
 mod round;
 mod selection;
 mod taken;
@@ -20,7 +23,9 @@ use std::fmt::Display;
 
 use cairn_ledger::terms::{Escrow, File, Terms};
 
-pub(crate) use self::{payment::total, queue::Queues, taken::TakenOutputs, wallet::output_of};
+pub(crate) use self::{
+    payment::total, queue::Queues, selection::covering, taken::TakenOutputs, wallet::output_of,
+};
 use crate::{Condition, OutputReference, PublicKey, Seals, Share, TransactionId, Wait};
 
 /// A payment, for [`crate::Client::transfer`]: who gets what, whichever outputs pay for it.

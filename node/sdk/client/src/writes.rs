@@ -6,25 +6,22 @@ pub mod refunds;
 mod repetition;
 mod step;
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
-    thread,
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::Relaxed},
 };
+
+use cairn_ledger::limits::GROUP_MEMBERS_MAX;
 
 pub(crate) use self::repetition::Term;
 pub use self::{
     repetition::NamedRequest,
     step::{Change, Step},
 };
-use crate::{
-    Client, Error, PaymentError, Result, Sent, Wait,
-    idempotency::{key_of, random_name},
-    moves::PAUSE,
-    sending::{is_overtaken, until_decided},
-};
+use crate::{Client, PaymentError, Result, Sent, TermsError, idempotency::key_of};
+
+/// For so long after its start, the transactions of a group or of a request with an end can be committed, in milliseconds.
+pub const SIGNED_FOR_MS: u64 = 120_000;
 
 /// Steps that are committed all or none.
 #[derive(Clone, Debug)]
@@ -36,6 +33,8 @@ pub struct WriteRequest {
     pub name: Option<NamedRequest>,
     /// With it, nothing is signed after the request has ended, and each transaction expires.
     pub end: Option<RequestEnd>,
+    /// Whether a payer that has too little first takes back its escrows whose deadline has passed.
+    pub returns_expired_escrows: bool,
 }
 
 /// Says whether the caller still waits for a request. Clones share that state.
@@ -52,12 +51,21 @@ impl RequestEnd {
     pub fn has_come(&self) -> bool {
         self.0.load(Relaxed)
     }
+
+    /// Fails if it has come. It is called right before each signature.
+    pub(crate) fn check(end: Option<&Self>) -> Result<()> {
+        if end.is_some_and(Self::has_come) {
+            Err(PaymentError::RequestEnded.into())
+        } else {
+            Ok(())
+        }
+    }
 }
 
 impl WriteRequest {
     /// A request without an end.
     pub fn new(steps: Vec<Step>, name: Option<NamedRequest>) -> Self {
-        Self { steps, name, end: None }
+        Self { steps, name, end: None, returns_expired_escrows: true }
     }
 }
 
@@ -71,56 +79,49 @@ impl Client {
     }
 
     /// Makes requests in their order, and returns for each what [`Client::write`] would. One that fails does not stop
-    /// the others.
+    /// the others. The calls of all threads that have an account in common share requests and blocks.
     pub fn write_each(&self, requests: Vec<WriteRequest>) -> Vec<Result<Vec<Sent>>> {
-        requests.into_iter().map(|request| self.write_alone(request)).collect()
-    }
-
-    fn write_alone(&self, mut request: WriteRequest) -> Result<Vec<Sent>> {
-        let first = request.steps.first().ok_or(PaymentError::NoKey)?.payer().public();
-        request.name.get_or_insert_with(|| NamedRequest::new(random_name(), ""));
-        key_of(self, first, request.name.as_ref().map(NamedRequest::key))?;
-        let earlier = || self.repetitions(&[&request], self.current_height()?)?.remove(0);
-        if let Some(earlier) = earlier()? {
-            return Ok(earlier);
-        }
-        self.transactions_in_bulk(&[]);
-        for _ in 0..20 {
-            let error = match self.attempt_steps(&request) {
-                Ok(sent) => return Ok(sent),
-                Err(error) => error,
-            };
-            match earlier() {
-                Ok(Some(earlier)) => return Ok(earlier),
-                Ok(None)
-                    if is_overtaken(&error) && request.steps.iter().any(Step::may_choose_again) =>
-                {
-                    thread::sleep(PAUSE)
+        let mut queued = Vec::new();
+        let mut outcomes: Vec<Option<Result<Vec<Sent>>>> = Vec::new();
+        for request in requests {
+            // Each request would wait for the same timeouts.
+            let outage =
+                outcomes.last().and_then(|last| last.as_ref()?.as_ref().err()?.for_other_calls());
+            outcomes.push(match outage.map_or_else(|| self.can_queue(&request), Err) {
+                Ok(true) => {
+                    queued.push(request);
+                    None
                 }
-                Ok(None) => return Err(error),
-                Err(_) if matches!(error, Error::OutcomeUnknown { .. }) => return Err(error),
-                Err(other) => return Err(other),
-            }
+                Ok(false) => Some(self.write_without_key(&request)),
+                Err(error) => Some(Err(error)),
+            });
         }
-        Err(PaymentError::Contended(20).into())
+        let mut queued = self.queue_requests(queued).into_iter();
+        outcomes.into_iter().filter_map(|outcome| outcome.or_else(|| queued.next())).collect()
     }
 
-    fn attempt_steps(&self, request: &WriteRequest) -> Result<Vec<Sent>> {
-        if request.end.as_ref().is_some_and(RequestEnd::has_come) {
-            return Err(PaymentError::RequestEnded.into());
+    /// Checks the size and the name of a request, and returns whether the chain has idempotency keys.
+    fn can_queue(&self, request: &WriteRequest) -> Result<bool> {
+        let first = request.steps.first().ok_or(PaymentError::NoKey)?;
+        if request.steps.len() > GROUP_MEMBERS_MAX {
+            return Err(TermsError::GroupSize(request.steps.len()).into());
         }
-        let signers =
-            Vec::from_iter(request.steps.iter().flat_map(|step| &step.signers).map(|key| &**key));
-        let mut members = Vec::new();
-        for (step, term) in request.steps.iter().zip(request.terms()) {
-            members.extend(step.prepare(self, term.as_ref())?);
-        }
-        if members.len() < 2 {
-            return members.into_iter().map(|it| self.send_until_decided(it, &signers)).collect();
-        }
-        let mut group = self.bind(&members, self.ledger_time_ms()?.saturating_add(120_000))?;
-        group.try_sign(&signers)?;
-        let signed = group.signed()?;
-        until_decided(self, &signed[0], || self.send_group(&signed, Wait::Committed))
+        key_of(self, first.payer().public(), request.name.as_ref().map(NamedRequest::key))?;
+        self.takes_idempotency_keys()
+    }
+
+    /// Before protocol 3, a chain has only lone creations and transfers, and no deadlines.
+    fn write_without_key(&self, request: &WriteRequest) -> Result<Vec<Sent>> {
+        RequestEnd::check(request.end.as_ref())?;
+        let sent = match &request.steps[..] {
+            [step @ Step { change: Change::Transfer(transfer), .. }] => {
+                self.transfer(transfer, &step.keys())
+            }
+            [step @ Step { change: Change::Create(creation), .. }] => {
+                self.create(creation, step.payer())
+            }
+            _ => Err(TermsError::Protocol(self.status_with_protocol()?.rules()).into()),
+        };
+        Ok(vec![sent?])
     }
 }

@@ -108,6 +108,9 @@ pub enum PaymentError {
         "this idempotency key was closed by transaction {0}, so nothing is ever written under it"
     )]
     IdempotencyKeyClosed(TransactionId),
+    /// The idempotency key could not be looked up, for this reason.
+    #[error("it is not known whether an earlier request has used this idempotency key: {0}")]
+    KeyUnread(String),
     /// The caller no longer waits for the request.
     #[error("the request has ended, and nothing was written")]
     RequestEnded,

@@ -1,7 +1,13 @@
 //! The calls that pay, and the way that each payment takes.
 
-use super::{Transfer, payer::Payer, payment::Payment, wallet::Wallet};
-use crate::{Client, PublicKey, Result, Sent, Signed, SigningKey, Wait};
+use std::sync::Arc;
+
+use cairn_base::clock;
+
+use super::{
+    Transfer, order::Job, payer::Payer, payment::Payment, request::Request, wallet::Wallet,
+};
+use crate::{Client, PublicKey, Result, Sent, Signed, SigningKey, Wait, writes::WriteRequest};
 
 impl Client {
     /// Pays once, also while other threads or programs pay with the same keys. The rest of the spent
@@ -45,6 +51,18 @@ impl Client {
         Payer::new(&wallet, keys, &mut Payment::by(transfer, self, keys)?).sign_only()
     }
 
+    /// Makes requests that have steps, on a chain with idempotency keys.
+    pub(crate) fn queue_requests(&self, requests: Vec<WriteRequest>) -> Vec<Result<Vec<Sent>>> {
+        let mut requests = Vec::from_iter(requests.into_iter().map(Request::new));
+        // This saves the round some work. It meets any error again, and looks for a repetition before it answers.
+        for request in &mut requests {
+            if request.complete(self).is_err_and(|error| error.is_transient()) {
+                break;
+            }
+        }
+        self.write_in_turn(requests.into_iter().map(Box::new).map(Job::Request).collect())
+    }
+
     /// Pays transfers of one asset, of which all or none can queue.
     fn pay_run(
         &self,
@@ -62,8 +80,12 @@ impl Client {
         }
         let wants_queue = transfers[0].can_queue() && !payments.is_empty();
         let has_keys = if wants_queue { self.takes_idempotency_keys() } else { Ok(false) };
-        let outcomes = if matches!(has_keys, Ok(true)) {
-            self.pay_in_turn(wallet, signers, payments)
+        let outcomes: Vec<_> = if matches!(has_keys, Ok(true)) {
+            let keys: Arc<[_]> =
+                signers.iter().map(|key| key.with_entropy(clock::random())).collect();
+            let job = |payment| Job::Payment(Box::new(payment), Arc::clone(&keys));
+            let outcomes = self.write_in_turn(payments.into_iter().map(job).collect());
+            outcomes.into_iter().map(|outcome| outcome.map(|sent| sent[0])).collect()
         } else {
             let pay = |mut payment: Payment| {
                 let outage = has_keys.as_ref().err().and_then(crate::Error::for_other_calls);

@@ -1,37 +1,48 @@
-//! A payment in a queue, with all that another thread needs to make it.
+//! A write in a queue, with all that another thread needs to make it.
 
 use std::{
     any::Any,
+    collections::VecDeque,
     sync::{Arc, mpsc::Sender},
     thread::{self, ThreadId},
 };
 
-use cairn_base::clock;
+use cairn_ledger::idempotency::IdempotencyKey;
 
-use super::payment::Payment;
-use crate::{Client, Height, Result, Sent, SigningKey, TransactionId, idempotency::Earlier};
+use super::{payment::Payment, queue::Account, request::Request};
+use crate::{Result, Sent, SigningKey, TransactionId};
 
 /// What a caller receives while it waits.
 pub(super) enum Message {
     /// It makes the next round.
     Turn,
-    /// The outcome of its payment with this index.
-    Outcome { index: usize, outcome: Result<Sent> },
+    /// The outcome of its job with this index.
+    Outcome { index: usize, outcome: Result<Vec<Sent>> },
     /// Its signer has panicked, perhaps on another thread.
     Panic(Box<dyn Any + Send>),
 }
 
-/// A payment that has no outcome yet.
+/// What a caller wants written.
+pub(super) enum Job {
+    /// A repetition of it is recognised by its content. The keys are the caller's own, because an external key of
+    /// another caller may have another signer.
+    Payment(Box<Payment>, Arc<[SigningKey]>),
+    /// A repetition of it is recognised by its name.
+    Request(Box<Request>),
+}
+
+/// A job that has no outcome yet.
 pub(super) struct Order {
-    pub(super) payment: Payment,
-    /// The caller's own, because an external key of another caller may have another signer.
-    keys: Arc<[SigningKey]>,
+    pub(super) job: Job,
+    /// Those of its whole call, so that the jobs of a call keep their order.
+    pub(super) accounts: Arc<[Account]>,
     /// Its transactions in chains so far.
     pub(super) sent: Vec<TransactionId>,
     /// How often another transaction has spent one of its inputs.
     pub(super) losses: usize,
     /// Whether its idempotency key was found unused since it was last sent.
     pub(super) is_looked_up: bool,
+    call: u64,
     index: usize,
     caller: ThreadId,
     reply: Sender<Message>,
@@ -43,48 +54,69 @@ pub(super) struct Answer {
     reply: Sender<Message>,
 }
 
+impl Job {
+    pub(super) fn accounts(&self) -> Vec<Account> {
+        match self {
+            Self::Payment(payment, _) => vec![payment.account()],
+            Self::Request(request) => request.accounts(),
+        }
+    }
+}
+
 impl Order {
-    /// The orders of one call.
+    /// The orders of the call with this number.
     pub(super) fn all(
-        payments: Vec<Payment>,
-        keys: &[&SigningKey],
-        reply: Sender<Message>,
-    ) -> Vec<Self> {
-        let keys: Arc<[_]> = keys.iter().map(|key| key.with_entropy(clock::random())).collect();
+        jobs: Vec<Job>,
+        call: u64,
+        accounts: &Arc<[Account]>,
+        reply: &Sender<Message>,
+    ) -> VecDeque<Self> {
         let caller = thread::current().id();
-        let order = move |(index, payment)| Self {
-            payment,
-            keys: Arc::clone(&keys),
+        let order = |(index, job)| Self {
+            job,
+            accounts: Arc::clone(accounts),
             sent: Vec::new(),
             losses: 0,
             is_looked_up: false,
+            call,
             index,
             caller,
             reply: reply.clone(),
         };
-        payments.into_iter().enumerate().map(order).collect()
+        jobs.into_iter().enumerate().map(order).collect()
     }
 
-    pub(super) fn keys(&self) -> Arc<[SigningKey]> {
-        Arc::clone(&self.keys)
+    /// The number of its call, and its index there.
+    pub(super) fn place(&self) -> (u64, usize) {
+        (self.call, self.index)
     }
 
-    /// Its amount, if it can be a link of a chain. A move has a tally that follows from the committed moves.
-    pub(super) fn chained_amount(&self) -> Option<u64> {
-        self.payment.amount.filter(|_| self.payment.transfer.terms.lock.is_none())
+    /// Its payment, unless it is a request.
+    pub(super) fn payment(&self) -> Option<&Payment> {
+        match &self.job {
+            Job::Payment(payment, _) => Some(payment),
+            Job::Request(_) => None,
+        }
     }
 
-    /// The committed transaction of its idempotency key. Fails if that is another payment.
-    pub(super) fn earlier(&self, client: &Client) -> Result<Option<Sent>> {
-        Ok(self.payment.earlier(client, Height(0), self.keys.first())?.map(|it| it.sent))
+    pub(super) fn request(&self) -> Option<&Request> {
+        match &self.job {
+            Job::Payment(..) => None,
+            Job::Request(request) => Some(request),
+        }
     }
 
-    /// The same for a transaction that was read already.
-    pub(super) fn compare(&self, earlier: Earlier, client: &Client) -> Result<Sent> {
-        Ok(self.payment.same_as(earlier, client, self.keys.first())?.sent)
+    /// Its payment, or those among its steps.
+    pub(super) fn payments(&self) -> impl Iterator<Item = &Payment> {
+        self.payment().into_iter().chain(self.request().into_iter().flat_map(Request::payments))
     }
 
-    pub(super) fn answer(self, outcome: Result<Sent>) -> Answer {
+    pub(super) fn idempotency_keys(&self) -> impl Iterator<Item = IdempotencyKey> {
+        let of_request = self.request().into_iter().flat_map(Request::idempotency_keys);
+        self.payment().and_then(|payment| payment.key).into_iter().chain(of_request)
+    }
+
+    pub(super) fn answer(self, outcome: Result<Vec<Sent>>) -> Answer {
         Answer { message: Message::Outcome { index: self.index, outcome }, reply: self.reply }
     }
 

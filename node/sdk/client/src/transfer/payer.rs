@@ -1,18 +1,18 @@
 //! Makes one payment from the outputs that the ledger lists: chooses, signs and sends, until it is made once.
 
 use cairn_base::clock;
-use cairn_ledger::transaction::build::{self, Spend};
+use cairn_ledger::transaction::build;
 
 use super::{
     attempt::{Attempt, attempt},
-    payment::{Draft, Payment, parsed},
-    selection::{Selection, change, merges, too_many},
+    merger::Merger,
+    payment::{Payment, parsed},
+    selection::{Choice, Selection, too_many},
     wallet::Wallet,
 };
 use crate::{
-    Error, ErrorCode, Fault, Height, Notice, Parsed, PaymentError, Protection, Repeatable, Result,
-    Sent, Signed, SigningKey, TransactionId, Unspent, Wait, idempotency::Earlier, sealing::Salting,
-    unspent::sum,
+    Error, Fault, Height, Notice, Parsed, PaymentError, Repeatable, Result, Sent, Signed,
+    SigningKey, TransactionId, Unspent, idempotency::Earlier, sealing::Salting, unspent::sum,
 };
 
 /// How often a payment chooses its outputs. Each time another payment of the same owner was committed.
@@ -31,14 +31,6 @@ pub(super) struct Payer<'a> {
     lost: Vec<TransactionId>,
     /// Its change, once it is committed.
     pub(super) change: Option<Unspent>,
-}
-
-/// The outputs that cover the amount.
-enum Choice {
-    /// They fit into one transaction.
-    Spend(Vec<Unspent>),
-    /// They have to be merged first.
-    Merge(Vec<Unspent>),
 }
 
 impl<'a> Payer<'a> {
@@ -101,7 +93,12 @@ impl<'a> Payer<'a> {
     fn pay(&mut self) -> Result<Option<Sent>> {
         let transfer = match self.choose()? {
             Choice::Spend(spent) => self.sign_payment(&spent)?,
-            Choice::Merge(outputs) => return self.merge(&outputs).map(|()| None),
+            Choice::Merge(outputs) => {
+                let client = self.wallet.client;
+                Merger::new(client, self.payment, self.keys, &mut self.sent).merge(&outputs)?;
+                self.height = self.height.max(client.seen_height());
+                return Ok(None);
+            }
         };
         let wait = self.payment.transfer.wait;
         self.payment.note_sent();
@@ -113,7 +110,7 @@ impl<'a> Payer<'a> {
         }
         match attempt(self.wallet.client, &transfer, wait, &self.sent)? {
             Attempt::Sent(sent) => {
-                let change = self.payment.change_in(&transfer, self.wallet.keys);
+                let change = self.payment.change_in(&transfer);
                 self.change = change.filter(|_| sent.is_committed);
                 Ok(Some(sent))
             }
@@ -162,57 +159,6 @@ impl<'a> Payer<'a> {
                 self.wallet.confirm(spent).map(Choice::Spend)
             }
         }
-    }
-
-    /// Turns many outputs into few of the same owners, so that the payment is one transaction.
-    fn merge(&mut self, outputs: &[Unspent]) -> Result<()> {
-        let merges = merges(outputs.to_vec());
-        if merges.is_empty() {
-            return Err(too_many(outputs, self.payment.room()));
-        }
-        self.wallet.client.notify(&Notice::Merging(outputs.len()));
-        let Wallet { client, asset, .. } = *self.wallet;
-        let given = self.payment.transfer.for_merges()?;
-        let (metadata, protection) = match &given {
-            Some((text, seals)) => (text.as_str(), client.protection_for(&asset, text, seals)?),
-            None => ("null", Protection::default()),
-        };
-        for listed in merges {
-            let spent = self.wallet.confirm(listed)?;
-            let outcome = match self.send_merge(metadata, &protection, &spent) {
-                // The class of the asset asks for metadata in every transaction.
-                Err(error) if given.is_none() && error.code() == Some(&ErrorCode::ClassSchema) => {
-                    let (metadata, seals) =
-                        client.blank_metadata(&asset, &self.payment.transfer.seals)?;
-                    self.send_merge(
-                        &metadata,
-                        &client.protection_for(&asset, &metadata, &seals)?,
-                        &spent,
-                    )
-                }
-                outcome => outcome,
-            };
-            let height = match outcome.map_err(PaymentError::MergeFailed)? {
-                Attempt::Sent(sent) => sent.height.unwrap_or(Height(0)),
-                Attempt::Lost(height) => height,
-            };
-            self.height = self.height.max(height);
-        }
-        Ok(())
-    }
-
-    fn send_merge(
-        &mut self,
-        metadata: &str,
-        protection: &Protection,
-        spent: &[Unspent],
-    ) -> Result<Attempt> {
-        let spends: Vec<Spend> = spent.iter().map(|it| it.spend.clone()).collect();
-        let draft = Draft { metadata, spends: &spends, shares: &change(spent, 0) };
-        let merge = self.payment.sign_draft(&draft, protection, self.keys)?;
-        let outcome = attempt(self.wallet.client, &merge, Wait::Committed, &self.sent);
-        self.sent.push(merge);
-        outcome
     }
 
     fn sign_payment(&self, spent: &[Unspent]) -> Result<Parsed> {

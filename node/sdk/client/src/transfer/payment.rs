@@ -16,23 +16,27 @@ use cairn_seal::{free_form, has_data};
 
 use super::{
     Transfer,
+    queue::Account,
     selection::{Room, change},
-    wallet::output_of,
+    wallet::{Wallet, output_of},
 };
 use crate::{
-    Client, Difference, Error, Height, Operation, Parsed, PaymentError, Protection, PublicKey,
-    Result, Share, SigningKey, TransactionId, Unspent,
+    Client, Difference, Error, Height, Operation, Parsed, PaymentError, Prepared, Protection,
+    PublicKey, Result, Share, SigningKey, TransactionId, Unspent,
     idempotency::{Earlier, key_of, random_key, random_name},
     ledger_time::check_future,
     sealing::Salting,
     sending::checked_metadata,
     unspent::sum,
+    writes::{RequestEnd, Term},
 };
 
 /// A transfer whose fields agree.
 pub(super) struct Payment {
     pub(super) transfer: Transfer,
     pub(super) asset: TransactionId,
+    /// The keys that pay.
+    pub(super) owners: Vec<PublicKey>,
     /// The total; `None` for everything.
     pub(super) amount: Option<u64>,
     /// With the terms and the idempotency key.
@@ -40,11 +44,13 @@ pub(super) struct Payment {
     /// Whether the metadata has anything that an erasure removes.
     pub(super) has_data: bool,
     pub(super) key: Option<IdempotencyKey>,
-    /// Whether the key is random, and was never sent.
-    is_key_unsent: bool,
+    /// Whether the key is random and was never sent, or is that of a request, which looks for it by itself.
+    pub(super) is_key_unsent: bool,
     /// The ledger's time if the transfer has an escrow, and otherwise 0.
-    ledger_ms: u64,
+    pub(super) ledger_ms: u64,
     pub(super) protection: Protection,
+    /// That of its request.
+    pub(super) end: Option<RequestEnd>,
 }
 
 /// The parts of a transaction before it is salted, sealed and signed.
@@ -57,17 +63,27 @@ pub(super) struct Draft<'a> {
 impl Payment {
     /// A payment that its owners sign later.
     pub(super) fn of(transfer: &Transfer, client: &Client, keys: &[PublicKey]) -> Result<Self> {
-        let payer = *keys.first().ok_or(PaymentError::NoKey)?;
-        Self::named(transfer, client, payer, transfer.idempotency_key.as_deref())
+        Self::of_step(transfer.clone(), client, keys.to_vec(), None)
+    }
+
+    /// The same with the term of its request.
+    pub(super) fn of_step(
+        transfer: Transfer,
+        client: &Client,
+        owners: Vec<PublicKey>,
+        term: Option<&Term>,
+    ) -> Result<Self> {
+        let name = transfer.idempotency_key.clone();
+        Self::named(transfer, client, owners, name.as_deref(), term)
     }
 
     /// A payment that these keys sign. An external key cannot tell equal payments apart by their signatures, so they
     /// get random idempotency keys.
     pub(super) fn by(transfer: &Transfer, client: &Client, keys: &[&SigningKey]) -> Result<Self> {
-        let payer = keys.first().ok_or(PaymentError::NoKey)?.public();
+        let owners = keys.iter().map(|key| key.public()).collect();
         let needs_name = transfer.named.is_empty() && keys.iter().any(|key| key.is_external());
         let name = transfer.idempotency_key.clone().or_else(|| needs_name.then(random_name));
-        let mut payment = Self::named(transfer, client, payer, name.as_deref())?;
+        let mut payment = Self::named(transfer.clone(), client, owners, name.as_deref(), None)?;
         // The ledger commits a body with terms once, whatever its signature is.
         let names_chain = client.shard_name().is_some() || client.proven_chain().is_some();
         if names_chain || transfer.terms != Terms::default() {
@@ -91,12 +107,14 @@ impl Payment {
     }
 
     fn named(
-        transfer: &Transfer,
+        transfer: Transfer,
         client: &Client,
-        payer: PublicKey,
+        owners: Vec<PublicKey>,
         name: Option<&str>,
+        term: Option<&Term>,
     ) -> Result<Self> {
-        let amount = total(transfer)?;
+        let payer = *owners.first().ok_or(PaymentError::NoKey)?;
+        let amount = total(&transfer)?;
         let named = &transfer.named[..];
         if let Some(at) = (1..named.len()).find(|at| named[..*at].contains(&named[*at])) {
             return Err(PaymentError::NamedTwice(named[at]).into());
@@ -109,7 +127,7 @@ impl Payment {
         own.reverses = transfer.reverses;
         let metadata = &own.add_to(&metadata).map_err(PaymentError::Build)?;
         let has_data = has_data(&free_form("null", metadata));
-        let key = key_of(client, payer, name)?;
+        let key = key_of(client, payer, name)?.or(term.map(|term| term.key));
         // Equal payments with one deadline would have one body, which the ledger commits once.
         let needs_key = transfer.terms.until.is_some() && named.is_empty();
         let key = key.or_else(|| needs_key.then(|| random_key(payer)));
@@ -117,7 +135,8 @@ impl Payment {
         let outputs = named.iter().map(|it| format!(" {}:{}", it.transaction, it.index));
         let everything =
             amount.is_none().then(|| format!("everything{}", outputs.collect::<String>()));
-        let request = transfer.request.clone().or(everything);
+        let request =
+            term.map(|term| &term.request).or(transfer.request.as_ref()).cloned().or(everything);
         let metadata = key
             .map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
         let protection = if has_data || !transfer.seals.is_empty() {
@@ -129,15 +148,30 @@ impl Payment {
         let has_escrow = !transfer.terms.escrow.is_empty();
         Ok(Self {
             ledger_ms: if has_escrow { client.ledger_time_ms()? } else { 0 },
-            transfer: transfer.clone(),
             asset: transfer.asset,
+            owners,
             amount,
             metadata,
             has_data,
             key,
             is_key_unsent: !transfer.has_idempotency_key(),
             protection,
+            end: None,
+            transfer,
         })
+    }
+
+    pub(super) fn account(&self) -> Account {
+        Account::new(self.asset, &self.owners)
+    }
+
+    pub(super) fn wallet<'a>(&'a self, client: &'a Client) -> Wallet<'a> {
+        Wallet { client, keys: &self.owners, asset: self.asset }
+    }
+
+    /// Its amount, if any outputs can pay it in a chain. A move has a tally that follows from the committed moves.
+    pub(super) fn chained_amount(&self) -> Option<u64> {
+        self.amount.filter(|_| self.transfer.terms.lock.is_none() && self.transfer.named.is_empty())
     }
 
     /// Gives a payment of an amount a random idempotency key, unless it has one.
@@ -164,14 +198,30 @@ impl Payment {
         leaves_spare: bool,
         keys: &[&SigningKey],
     ) -> Result<Parsed> {
+        let (spends, shares) = self.with_spare(spent, leaves_spare)?;
+        let draft = Draft { metadata: &self.metadata, spends: &spends, shares: &shares };
+        self.sign_draft(&draft, &self.protection, keys)
+    }
+
+    /// The same without signatures.
+    pub(super) fn prepare(&self, spent: &[Unspent], leaves_spare: bool) -> Result<Prepared> {
+        let (spends, shares) = self.with_spare(spent, leaves_spare)?;
+        let draft = build::prepare(self.asset, &self.metadata, &spends, &shares);
+        self.protection.apply(draft.map_err(PaymentError::Build)?, None)
+    }
+
+    fn with_spare(
+        &self,
+        spent: &[Unspent],
+        leaves_spare: bool,
+    ) -> Result<(Vec<Spend>, Vec<Share>)> {
         let (spends, mut shares) = self.paid_by(spent)?;
         if leaves_spare && let Some(change) = shares.pop() {
             let spare = Share { amount: change.amount / 2, ..change.clone() };
             let kept = Share { amount: change.amount - spare.amount, ..change };
             shares.extend([spare, kept]);
         }
-        let draft = Draft { metadata: &self.metadata, spends: &spends, shares: &shares };
-        self.sign_draft(&draft, &self.protection, keys)
+        Ok((spends, shares))
     }
 
     /// Each signing gives another id, so that equal payments are two.
@@ -181,6 +231,7 @@ impl Payment {
         protection: &Protection,
         keys: &[&SigningKey],
     ) -> Result<Parsed> {
+        RequestEnd::check(self.end.as_ref())?;
         let fresh: Vec<_> = keys.iter().map(|key| key.with_entropy(clock::random())).collect();
         let fresh: Vec<&SigningKey> = fresh.iter().collect();
         if matches!(keys, [key] if !key.is_external()) && protection.seals_nothing() {
@@ -201,7 +252,8 @@ impl Payment {
     }
 
     /// The change in its transaction, if that belongs to exactly these keys.
-    pub(super) fn change_in(&self, transaction: &Parsed, keys: &[PublicKey]) -> Option<Unspent> {
+    pub(super) fn change_in(&self, transaction: &Parsed) -> Option<Unspent> {
+        let keys = &self.owners;
         let last = transaction.outputs().len().checked_sub(1)?;
         let is_change = self.amount.is_some() && last >= self.transfer.shares.len();
         let output = output_of(transaction, u32::try_from(last).ok()?, self.asset).ok()?;

@@ -1,11 +1,9 @@
 //! A transfer that its owners sign apart.
 
-use cairn_ledger::transaction::build;
-
 use super::{
     Transfer,
     payment::Payment,
-    selection::{Selection, too_many},
+    selection::{Choice, Room, Selection, too_many},
     wallet::Wallet,
 };
 use crate::{
@@ -26,26 +24,27 @@ impl Client {
         if payment.lacks_distinction() && self.takes_idempotency_keys()? {
             payment.make_distinct()?;
         }
-        self.prepare_payment(&payment, owners)
+        self.prepare_payment(&payment)
     }
 
     /// The same for a member of a group, which its deadline or its salt makes distinct.
     pub(crate) fn prepare_member(&self, transfer: &Transfer, owner: PublicKey) -> Result<Prepared> {
-        self.prepare_payment(&Payment::of(transfer, self, &[owner])?, &[owner])
+        self.prepare_payment(&Payment::of(transfer, self, &[owner])?)
     }
 
-    fn prepare_payment(&self, payment: &Payment, owners: &[PublicKey]) -> Result<Prepared> {
+    fn prepare_payment(&self, payment: &Payment) -> Result<Prepared> {
         if let Some(earlier) = payment.earlier(self, Height(0), None)? {
             return Err(PaymentError::AlreadyCommitted(earlier.transaction.id()).into());
         }
-        let wallet = Wallet { client: self, keys: owners, asset: payment.asset };
+        let wallet = payment.wallet(self);
         let spent = match &payment.transfer.named[..] {
-            [] => choose(&wallet, payment)?,
+            [] => match wallet.choose(payment.amount, payment.room(), true)? {
+                Choice::Spend(spent) => spent,
+                Choice::Merge(outputs) => return Err(too_many(&outputs, payment.room())),
+            },
             named => wallet.named(named)?,
         };
-        let (spends, shares) = payment.paid_by(&spent)?;
-        let prepared = build::prepare(payment.asset, &payment.metadata, &spends, &shares);
-        let prepared = payment.protection.apply(prepared.map_err(PaymentError::Build)?, None)?;
+        let prepared = payment.prepare(&spent, false)?;
         self.note_taken(spent.iter().map(|it| it.spend.output));
         Ok(prepared)
     }
@@ -76,29 +75,38 @@ impl Transfer {
     }
 }
 
-/// Several owners spend what they hold together. What each holds alone is spent only if the amount is
-/// all that they have, because otherwise it is not known who gives how much.
-fn choose(wallet: &Wallet<'_>, payment: &Payment) -> Result<Vec<Unspent>> {
-    let owners = wallet.keys;
-    let amount = payment.amount;
-    let room = payment.room();
-    let mut held = wallet.holdings(amount.filter(|_| owners.len() == 1), room, Height(0))?;
-    let mut alone: Vec<Unspent> = Vec::new();
-    if owners.len() > 1 && amount != Some(sum(&held.own).saturating_add(sum(&held.shared))) {
-        let is_alone =
-            |it: &mut Unspent| owners.iter().any(|owner| can_spend(&it.spend.condition, &[*owner]));
-        alone.extend(held.own.extract_if(.., is_alone).chain(held.shared.extract_if(.., is_alone)));
-    }
-    wallet.client.put_taken_last(&mut held.own);
-    match held.select(amount, room) {
-        Selection::Fits(spent) => wallet.confirm(spent),
-        Selection::TooMany(spent) => Err(too_many(&spent, room)),
-        Selection::Short if alone.is_empty() => Err(wallet.short(&held, amount)),
-        Selection::Short => Err(Error::from(PaymentError::OwnersAmbiguous {
-            keys: owners.to_vec(),
-            asset: wallet.asset,
-            together: sum(&held.own).saturating_add(sum(&held.shared)),
-            alone,
-        })),
+impl Wallet<'_> {
+    /// Several owners spend what they hold together. What each holds alone is spent only if the amount is
+    /// all that they have, because otherwise it is not known who gives how much. Without `may_pool` it is never
+    /// spent, and each output has the first key as an owner.
+    pub(super) fn choose(&self, amount: Option<u64>, room: Room, may_pool: bool) -> Result<Choice> {
+        let owners = self.keys;
+        let mut held = self.holdings(amount.filter(|_| owners.len() == 1), room, Height(0))?;
+        let mut alone: Vec<Unspent> = Vec::new();
+        let is_all = amount == Some(sum(&held.own).saturating_add(sum(&held.shared)));
+        if !may_pool {
+            held.own.retain(|output| output.spend.owners.contains(&owners[0]));
+            held.shared.retain(|output| output.spend.owners.contains(&owners[0]));
+        }
+        if owners.len() > 1 && !(may_pool && is_all) {
+            let is_alone = |it: &mut Unspent| {
+                owners.iter().any(|owner| can_spend(&it.spend.condition, &[*owner]))
+            };
+            alone.extend(
+                held.own.extract_if(.., is_alone).chain(held.shared.extract_if(.., is_alone)),
+            );
+        }
+        self.client.put_taken_last(&mut held.own);
+        match held.select(amount, room) {
+            Selection::Fits(spent) => self.confirm(spent).map(Choice::Spend),
+            Selection::TooMany(spent) => Ok(Choice::Merge(spent)),
+            Selection::Short if alone.is_empty() => Err(self.short(&held, amount)),
+            Selection::Short => Err(Error::from(PaymentError::OwnersAmbiguous {
+                keys: owners.to_vec(),
+                asset: self.asset,
+                together: sum(&held.own).saturating_add(sum(&held.shared)),
+                alone,
+            })),
+        }
     }
 }

@@ -1,27 +1,28 @@
-//! The payments that wait for the outputs of the same keys and asset.
+//! The writes that wait for the outputs of the same accounts.
 //!
-//! The library has no thread of its own. The callers take turns: one makes a [`Round`] of payments for all, and then
-//! gives the turn to the caller of the first payment that still waits.
+//! The library has no thread of its own. The callers take turns: one makes a [`Round`] for all that share an account
+//! with it, and then gives the turn to those that still wait. An account is in one round at a time, and serves its calls
+//! in their order.
 
 use std::{
-    collections::{HashMap, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
+    mem,
     sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc},
     thread,
     time::Duration,
 };
 
 use cairn_base::clock::Stopwatch;
+use sha2::{Digest, Sha256};
 
 use super::{
-    order::{Message, Order},
-    payment::Payment,
+    order::{Job, Message, Order},
     round::{Memory, Round},
-    wallet::Wallet,
 };
-use crate::{BATCH_MAX, Client, PublicKey, Result, Sent, SigningKey, TransactionId};
+use crate::{BATCH_MAX, Client, PublicKey, Result, Sent, TransactionId};
 
-/// Beyond this number of queues a client forgets the idle ones.
-const QUEUES_MAX: usize = 1000;
+/// Beyond this number of accounts a client forgets the idle ones.
+const ACCOUNTS_MAX: usize = 1000;
 
 /// The longest time for which a round waits until the callers of the last round have called again. Otherwise the
 /// fastest of them would get a block to itself.
@@ -35,37 +36,50 @@ const REST: Duration = Duration::from_millis(250);
 
 /// The queues of a client.
 #[derive(Default)]
-pub(crate) struct Queues(Mutex<HashMap<Account, Arc<Queue>>>);
-
-#[derive(PartialEq, Eq, Hash)]
-struct Account {
-    asset: TransactionId,
-    keys: Vec<PublicKey>,
+pub(crate) struct Queues {
+    line: Mutex<Line>,
+    /// Notified when as many orders wait for an account as its last round expects.
+    rejoined: Condvar,
 }
 
-#[derive(Default)]
-struct Queue {
-    line: Mutex<Line>,
-    /// Notified when as many payments wait as the last round expects.
-    rejoined: Condvar,
-    /// Only the caller with the turn locks it.
-    memory: Mutex<Memory>,
+/// What some keys hold of an asset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Account {
+    asset: TransactionId,
+    /// The only key, or the hash of several.
+    owners: [u8; 32],
 }
 
 #[derive(Default)]
 struct Line {
-    waiting: VecDeque<Order>,
-    /// Whether a caller has the turn, or is about to receive it.
+    waiting: VecDeque<Call>,
+    accounts: HashMap<Account, AccountState>,
+    calls_so_far: u64,
+}
+
+/// The orders of one call that wait. There is at least one.
+struct Call {
+    orders: VecDeque<Order>,
+    has_turn: bool,
+}
+
+#[derive(Default)]
+struct AccountState {
+    /// Whether a caller has the turn for it, or is about to receive it.
     is_served: bool,
+    /// The number of orders whose calls wait for it.
+    waiting: usize,
     last_round: Option<LastRound>,
     /// The amount of the change that the last round has left.
     change: u64,
+    /// A round takes it out, so a panic leaves nothing false behind.
+    memory: Memory,
 }
 
 #[derive(Clone, Copy)]
 struct LastRound {
     ended: Stopwatch,
-    /// How many payments wait once its callers have called again.
+    /// How many orders wait once its callers have called again.
     expected: usize,
     /// How long the next round waits for them.
     patience: Duration,
@@ -73,26 +87,46 @@ struct LastRound {
     busy: Stopwatch,
 }
 
-/// The right to make a round. Dropping it passes it on, also in a panic.
-struct Turn<'a>(&'a Queue);
+/// The right to make a round for some accounts. Dropping it passes it on, also in a panic.
+struct Turn<'a> {
+    queues: &'a Queues,
+    /// Each with the number of orders that the round has taken for it.
+    accounts: HashMap<Account, usize>,
+}
+
+impl Account {
+    pub(super) fn new(asset: TransactionId, keys: &[PublicKey]) -> Self {
+        let owners = match keys {
+            [key] => key.0,
+            _ => keys
+                .iter()
+                .fold(Sha256::new(), |hash, key| hash.chain_update(key.0))
+                .finalize()
+                .into(),
+        };
+        Self { asset, owners }
+    }
+}
 
 impl Client {
-    /// Makes payments of one asset in their order, together with those of other threads.
-    pub(super) fn pay_in_turn(
-        &self,
-        wallet: &Wallet<'_>,
-        keys: &[&SigningKey],
-        payments: Vec<Payment>,
-    ) -> Vec<Result<Sent>> {
-        let queue = self.0.state.queues.of(wallet);
-        let mut outcomes: Vec<Option<Result<Sent>>> = payments.iter().map(|_| None).collect();
+    /// Makes jobs in their order, together with those of other threads.
+    pub(super) fn write_in_turn(&self, jobs: Vec<Job>) -> Vec<Result<Vec<Sent>>> {
+        let queues = &self.0.state.queues;
+        let mut outcomes: Vec<Option<Result<Vec<Sent>>>> = jobs.iter().map(|_| None).collect();
+        let mut accounts = Vec::from_iter(jobs.iter().flat_map(Job::accounts));
+        accounts.sort_unstable();
+        accounts.dedup();
+        let accounts: Arc<[Account]> = accounts.into();
         let (reply, messages) = mpsc::channel();
-        queue.join(Order::all(payments, keys, reply));
+        queues.join(jobs, &accounts, reply);
         let mut own_panic = None;
         // The channel closes when no order of this call is left.
         for message in &messages {
             match message {
-                Message::Turn => Turn(&queue).make_round(wallet),
+                Message::Turn => {
+                    let accounts = accounts.iter().map(|account| (*account, 0)).collect();
+                    Turn { queues, accounts }.make_round(self);
+                }
                 Message::Outcome { index, outcome } => outcomes[index] = Some(outcome),
                 Message::Panic(panic) => own_panic = Some(panic),
             }
@@ -106,66 +140,132 @@ impl Client {
 
     /// The amount that the last payment of these keys has left for the next one.
     pub(crate) fn remembered_change(&self, asset: TransactionId, keys: &[PublicKey]) -> u64 {
-        let account = Account { asset, keys: keys.to_vec() };
-        let queue = lock(&self.0.state.queues.0).get(&account).cloned();
-        queue.map_or(0, |it| lock(&it.line).change)
+        let line = self.0.state.queues.line();
+        line.accounts.get(&Account::new(asset, keys)).map_or(0, |state| state.change)
     }
 }
 
 impl Queues {
-    fn of(&self, wallet: &Wallet<'_>) -> Arc<Queue> {
-        let account = Account { asset: wallet.asset, keys: wallet.keys.to_vec() };
-        let mut queues = lock(&self.0);
-        if queues.len() >= QUEUES_MAX && !queues.contains_key(&account) {
-            queues.retain(|_, queue| Arc::strong_count(queue) > 1);
+    fn join(&self, jobs: Vec<Job>, accounts: &Arc<[Account]>, reply: mpsc::Sender<Message>) {
+        if jobs.is_empty() {
+            return;
         }
-        Arc::clone(queues.entry(account).or_default())
+        let mut line = self.line();
+        line.calls_so_far += 1;
+        let orders = Order::all(jobs, line.calls_so_far, accounts, &reply);
+        let is_new = |account| !line.accounts.contains_key(account);
+        if line.accounts.len() >= ACCOUNTS_MAX && accounts.iter().any(is_new) {
+            line.accounts.retain(|account, state| {
+                !state.is_idle() || accounts.binary_search(account).is_ok()
+            });
+        }
+        let mut is_free = true;
+        let mut is_awaited = false;
+        for account in accounts.iter() {
+            let state = line.accounts.entry(*account).or_default();
+            is_free &= state.is_idle();
+            state.waiting += orders.len();
+            is_awaited |= state.last_round.is_some_and(|last| last.expected <= state.waiting);
+        }
+        let mut call = Call { orders, has_turn: false };
+        if is_free {
+            call.offer_turn(&mut line.accounts);
+        } else if is_awaited {
+            self.rejoined.notify_all();
+        }
+        line.waiting.push_back(call);
+    }
+
+    fn line(&self) -> MutexGuard<'_, Line> {
+        self.line.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Queue {
-    fn join(&self, orders: Vec<Order>) {
-        let mut line = lock(&self.line);
-        line.waiting.extend(orders);
-        if !line.is_served {
-            line.offer_turn();
-        } else if line.last_round.is_some_and(|it| it.expected <= line.waiting.len()) {
-            self.rejoined.notify_one();
+impl AccountState {
+    fn is_idle(&self) -> bool {
+        !self.is_served && self.waiting == 0
+    }
+}
+
+impl Call {
+    fn accounts(&self) -> Arc<[Account]> {
+        Arc::clone(&self.orders[0].accounts)
+    }
+
+    fn offer_turn(&mut self, states: &mut HashMap<Account, AccountState>) {
+        self.has_turn = true;
+        for account in self.accounts().iter() {
+            states.entry(*account).or_default().is_served = true;
         }
+        self.orders[0].offer_turn();
     }
 }
 
 impl Line {
-    fn offer_turn(&mut self) {
-        self.is_served = self.waiting.front().inspect(|first| first.offer_turn()).is_some();
+    /// Gives the turn to each call that is the first to wait for all its accounts.
+    fn offer_turns(&mut self) {
+        let mut awaited = HashSet::new();
+        for call in self.waiting.iter_mut().filter(|call| !call.has_turn) {
+            let accounts = call.accounts();
+            let is_free = |account| !self.accounts[account].is_served && !awaited.contains(account);
+            if accounts.iter().all(is_free) {
+                call.offer_turn(&mut self.accounts);
+            } else {
+                awaited.extend(accounts.iter().copied());
+            }
+        }
+    }
+
+    /// Puts orders before all others, in the order of their calls.
+    fn put_back(&mut self, orders: VecDeque<Order>) {
+        let mut orders = Vec::from(orders);
+        orders.sort_by_key(Order::place);
+        while let Some(last) = orders.last() {
+            let first = orders.partition_point(|order| order.place().0 < last.place().0);
+            let call = Call { orders: orders.split_off(first).into(), has_turn: false };
+            for account in call.accounts().iter() {
+                self.accounts.entry(*account).or_default().waiting += call.orders.len();
+            }
+            self.waiting.push_front(call);
+        }
     }
 }
 
 impl Turn<'_> {
-    fn make_round(self, wallet: &Wallet<'_>) {
+    fn make_round(mut self, client: &Client) {
         let busy = self.rest_if_busy();
-        let orders = self.take_orders();
+        let (orders, mut memories) = self.take_orders();
         let began = Stopwatch::start();
-        let taken = orders.len();
-        let mut memory = lock(&self.0.memory);
-        let ended = Round::new(wallet, &mut memory, orders).run();
-        let mut line = lock(&self.0.line);
-        line.last_round = Some(LastRound {
-            ended: Stopwatch::start(),
-            expected: (line.waiting.len() + taken).min(BATCH_MAX),
-            patience: (began.elapsed() / 4).min(REJOIN_MAX),
-            busy,
-        });
-        line.change = memory.change.as_ref().map_or(0, |it| it.amount);
-        ended.unfinished.into_iter().rev().for_each(|order| line.waiting.push_front(order));
-        drop((line, memory));
+        let ended = Round::new(client, &mut memories, orders).run();
+        let mut line = self.queues.line();
+        let patience = (began.elapsed() / 4).min(REJOIN_MAX);
+        for (account, memory) in memories {
+            let state = line.accounts.entry(account).or_default();
+            let expected = (state.waiting + self.accounts[&account]).min(BATCH_MAX);
+            state.last_round =
+                Some(LastRound { ended: Stopwatch::start(), expected, patience, busy });
+            state.change = memory.change.as_ref().map_or(0, |change| change.amount);
+            state.memory = memory;
+        }
+        line.put_back(ended.unfinished);
+        drop(line);
         ended.answers.into_iter().for_each(|answer| answer.deliver());
+    }
+
+    /// Among its accounts whose round has just ended, the one that expects the most orders.
+    fn last_round(&self, line: &Line) -> Option<(Account, LastRound)> {
+        let rounds = self
+            .accounts
+            .keys()
+            .filter_map(|account| Some((*account, line.accounts[account].last_round?)));
+        let recent = rounds.filter(|(_, round)| round.ended.elapsed() < IDLE_GAP);
+        recent.max_by_key(|(_, round)| round.expected)
     }
 
     /// Returns the time since the last gap.
     fn rest_if_busy(&self) -> Stopwatch {
-        let last = lock(&self.0.line).last_round.filter(|it| it.ended.elapsed() < IDLE_GAP);
-        match last.map(|it| it.busy) {
+        let last = self.last_round(&self.queues.line());
+        match last.map(|(_, round)| round.busy) {
             Some(busy) if busy.elapsed() < BUSY_MAX => return busy,
             Some(_) => thread::sleep(REST),
             None => {}
@@ -173,30 +273,64 @@ impl Turn<'_> {
         Stopwatch::start()
     }
 
-    fn take_orders(&self) -> VecDeque<Order> {
-        let mut line = lock(&self.0.line);
-        if let Some(last) = line.last_round {
+    /// Takes the calls that share an account with this round, unless they have to wait for another account.
+    fn take_orders(&mut self) -> (VecDeque<Order>, HashMap<Account, Memory>) {
+        let mut line = self.queues.line();
+        if let Some((account, last)) = self.last_round(&line) {
             let left = last.patience.saturating_sub(last.ended.elapsed());
-            let lacks_callers = |line: &mut Line| line.waiting.len() < last.expected;
-            let waited = self.0.rejoined.wait_timeout_while(line, left, lacks_callers);
+            let lacks_callers = |line: &mut Line| line.accounts[&account].waiting < last.expected;
+            let waited = self.queues.rejoined.wait_timeout_while(line, left, lacks_callers);
             line = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
-        let count = line.waiting.len().min(BATCH_MAX);
-        line.waiting.drain(..count).collect()
+        let Line { waiting, accounts: states, .. } = &mut *line;
+        let mut orders = VecDeque::new();
+        let mut awaited = HashSet::new();
+        waiting.retain_mut(|call| {
+            let accounts = call.accounts();
+            let is_own = |account| self.accounts.contains_key(account);
+            let is_free = |account| {
+                !awaited.contains(account) && (is_own(account) || !states[account].is_served)
+            };
+            let has_this_turn = call.has_turn && accounts.iter().any(is_own);
+            let may_join = accounts.iter().any(is_own) && accounts.iter().all(is_free);
+            if !has_this_turn && !may_join {
+                awaited.extend(accounts.iter().copied());
+                return true;
+            }
+            let count = call.orders.len().min(BATCH_MAX - orders.len());
+            orders.extend(call.orders.drain(..count));
+            call.has_turn = false;
+            for account in accounts.iter().filter(|_| count > 0) {
+                let state = states.entry(*account).or_default();
+                state.is_served = true;
+                state.waiting -= count;
+                *self.accounts.entry(*account).or_default() += count;
+            }
+            !call.orders.is_empty()
+        });
+        let memory = |account: &Account| {
+            (*account, mem::take(&mut states.entry(*account).or_default().memory))
+        };
+        (orders, self.accounts.keys().map(memory).collect())
     }
 }
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        let mut line = lock(&self.0.line);
-        if thread::panicking() {
-            line.waiting.retain(|order| !order.is_of_this_thread());
+        let mut line = self.queues.line();
+        let Line { waiting, accounts: states, .. } = &mut *line;
+        waiting.retain(|call| {
+            let is_abandoned = thread::panicking() && call.orders[0].is_of_this_thread();
+            if is_abandoned {
+                for account in call.accounts().iter() {
+                    states.entry(*account).or_default().waiting -= call.orders.len();
+                }
+            }
+            !is_abandoned
+        });
+        for account in self.accounts.keys() {
+            states.entry(*account).or_default().is_served = false;
         }
-        line.offer_turn();
+        line.offer_turns();
     }
-}
-
-/// A round takes the change out of the memory before it uses it, so a panic leaves nothing false behind.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,31 +1,38 @@
-//! One round of a queue: the waiting payments are signed as a chain, in which each spends the change of the one before
-//! it, and are sent as one list.
+//! One round of a queue: the waiting orders are signed as a chain, in which each payment spends the change of the one
+//! before it in its account, and are sent as one list.
 //!
 //! Every link has an idempotency key, so the ledger commits it once, however often it is signed. A list only reports
 //! commits. The first link that it has not committed is sent again by itself, and a payment that no chain can make goes
-//! to [`Payer`]. So the rules for one transaction decide every failure.
+//! to [`Payer`]. So the rules for one transaction or group decide every failure.
 
+mod draft;
 mod funds;
 mod lookups;
+mod repetitions;
 mod sending;
+mod steps;
 
 use std::{
-    collections::{HashSet, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
 use cairn_ledger::idempotency::IdempotencyKey;
 
-use self::{funds::SPARE_AFTER, sending::Link};
+use self::{
+    draft::{ChainDraft, Signing},
+    funds::SPARE_AFTER,
+};
 use super::{
-    order::{Answer, Order},
+    order::{Answer, Job, Order},
     payer::Payer,
-    selection::covering,
+    payment::Payment,
+    queue::Account,
     wallet::Wallet,
 };
-use crate::{BATCH_BYTES_MAX, BATCH_MAX, Error, OutputReference, Result, Sent, Unspent};
+use crate::{BATCH_MAX, Client, Error, OutputReference, Result, Sent, SigningKey, Unspent};
 
-/// What a queue keeps between its rounds.
+/// What an account keeps between its rounds.
 pub(super) struct Memory {
     /// The change of the last payment, which is committed.
     pub(super) change: Option<Unspent>,
@@ -56,8 +63,9 @@ impl Default for Memory {
 
 /// The state of one round.
 pub(super) struct Round<'a> {
-    wallet: &'a Wallet<'a>,
-    memory: &'a mut Memory,
+    client: &'a Client,
+    /// One for each account of its orders.
+    memories: &'a mut HashMap<Account, Memory>,
     /// They are not signed, or have to be signed again.
     orders: VecDeque<Order>,
     answers: Vec<Answer>,
@@ -72,128 +80,157 @@ pub(super) struct EndedRound {
 
 impl<'a> Round<'a> {
     pub(super) fn new(
-        wallet: &'a Wallet<'a>,
-        memory: &'a mut Memory,
+        client: &'a Client,
+        memories: &'a mut HashMap<Account, Memory>,
         orders: VecDeque<Order>,
     ) -> Self {
-        Self { wallet, memory, orders, answers: Vec::new() }
+        Self { client, memories, orders, answers: Vec::new() }
     }
 
-    /// Each round ends a payment, or counts a loss for one.
+    /// Each round ends an order, or counts a loss for one.
     pub(super) fn run(mut self) -> EndedRound {
-        let is_lone = self.orders.len() == 1 && self.orders[0].sent.is_empty();
-        if is_lone && self.memory.change.is_none() {
+        let lone =
+            self.orders.front().filter(|order| self.orders.len() == 1 && order.sent.is_empty());
+        let account = lone.and_then(Order::payment).map(Payment::account);
+        if account.is_some_and(|account| self.memories[&account].change.is_none()) {
             self.pay_first_alone();
-        } else if let Err(error) = self.pay_as_chain() {
-            self.fail_or_pay_alone(&error);
+        } else if let Err(error) = self.write_as_chain() {
+            self.fail_or_pay_alone(error);
         }
         EndedRound { answers: self.answers, unfinished: self.orders }
     }
 
-    /// After an error no payment was signed.
-    fn pay_as_chain(&mut self) -> Result<()> {
-        self.answer_repetitions()?;
-        let amounts = self.chained_amounts();
-        let outputs = if amounts.is_empty() { Vec::new() } else { self.funds(&amounts)? };
+    /// An error concerns the orders that are left, of which none is signed.
+    fn write_as_chain(&mut self) -> Result<()> {
+        self.answer_repeated_requests()?;
+        self.answer_repeated_payments()?;
+        let count = self.chained_count();
+        let mut draft = ChainDraft::new(self.funds(count)?);
         let waiting = self.orders.len();
-        let chain = self.sign_chain(&amounts, outputs);
-        if self.orders.len() == waiting {
-            self.pay_first_alone()
-        } else {
-            self.send_chain(chain)
+        let mut failures = Vec::new();
+        let mut outage = None;
+        for _ in 0..count {
+            let Some(mut order) = self.orders.pop_front() else { break };
+            match catch_unwind(AssertUnwindSafe(|| self.sign(&mut order, &mut draft))) {
+                Ok(Ok(Signing::Signed(signed))) if draft.has_room_for(&signed) => {
+                    draft.add(order, signed)
+                }
+                Ok(Ok(Signing::Signed(_) | Signing::Later)) => {
+                    self.orders.push_front(order);
+                    break;
+                }
+                Ok(Ok(Signing::Done(sent))) => self.answer(order, Ok(sent)),
+                Ok(Err(error)) => {
+                    outage = error.for_other_calls();
+                    failures.push((order, error));
+                }
+                Err(panic) => order.pass_panic(panic),
+            }
+            if outage.is_some() {
+                break;
+            }
         }
-        Ok(())
+        self.fail(failures);
+        let taken = waiting - self.orders.len();
+        if taken == 0 {
+            self.pay_first_alone();
+        } else {
+            self.send_chain(draft.links, (taken < count).then_some(taken));
+        }
+        outage.map_or(Ok(()), Err)
     }
 
-    /// If no validator serves the client, the payments fail together. One after the other they would each wait for
+    /// If no validator serves the client, the orders fail together. One after the other they would each wait for
     /// the timeouts.
-    fn fail_or_pay_alone(&mut self, error: &Error) {
-        if error.for_other_calls().is_none() {
-            return self.pay_first_alone();
-        }
-        let orders = std::mem::take(&mut self.orders);
-        for (order, error) in orders.into_iter().zip(std::iter::from_fn(|| error.for_other_calls()))
-        {
+    fn fail_or_pay_alone(&mut self, error: Error) {
+        if error.for_other_calls().is_some() {
+            let orders = std::mem::take(&mut self.orders);
+            for (order, error) in
+                orders.into_iter().zip(std::iter::from_fn(|| error.for_other_calls()))
+            {
+                self.answer(order, Err(error));
+            }
+        } else if let Some(order) = self.orders.pop_front_if(|order| order.request().is_some()) {
             self.answer(order, Err(error));
+        } else {
+            self.pay_first_alone();
         }
     }
 
     fn pay_first_alone(&mut self) {
         let Some(mut order) = self.orders.pop_front() else { return };
         self.deliver();
-        self.memory.change = None;
-        self.memory.spare_after = Some(SPARE_AFTER);
-        let keys = order.keys();
+        let Job::Payment(payment, keys) = &mut order.job else {
+            unreachable!("a request that is first in its chain does not wait")
+        };
+        let owners = payment.owners.clone();
+        let wallet = Wallet { client: self.client, keys: &owners, asset: payment.asset };
+        let memory = self.memory(payment.account());
+        memory.change = None;
+        memory.spare_after = Some(SPARE_AFTER);
         let keys = Vec::from_iter(keys.iter());
-        let mut payer = Payer::new(self.wallet, &keys, &mut order.payment);
+        let mut payer = Payer::new(&wallet, &keys, payment);
         let outcome = catch_unwind(AssertUnwindSafe(|| payer.pay_once()));
-        self.memory.change = payer.change;
+        memory.change = payer.change;
         let outcome = match outcome {
             Ok(outcome) => outcome,
             Err(panic) => return order.pass_panic(panic),
         };
-        if order.payment.transfer.has_idempotency_key() {
-            self.memory.are_keys_new = outcome.as_ref().is_ok_and(|it| !it.resubmitted);
-            self.memory.note_key(&order);
+        if payment.transfer.has_idempotency_key() {
+            memory.are_keys_new = outcome.as_ref().is_ok_and(|it| !it.resubmitted);
+            memory.note_key(payment);
         }
-        self.answer(order, outcome);
+        self.answer(order, outcome.map(|sent| vec![sent]));
     }
 
-    /// The amounts of the first orders that can form a chain. Two with one idempotency key cannot.
-    fn chained_amounts(&self) -> Vec<u64> {
+    /// How many of the first orders can form a chain. Two with one idempotency key cannot.
+    fn chained_count(&self) -> usize {
+        let Some(first) = self.orders.front() else { return 0 };
         let mut keys = HashSet::new();
-        let orders = self.orders.iter().take(self.memory.links_max);
-        let distinct = orders.take_while(|it| it.payment.key.is_none_or(|key| keys.insert(key)));
-        distinct.map_while(Order::chained_amount).collect()
+        let orders = self.orders.iter().take(self.memories[&first.accounts[0]].links_max);
+        let is_chained = |order: &&Order| {
+            let own = HashSet::<_>::from_iter(order.idempotency_keys());
+            own.into_iter().all(|key| keys.insert(key))
+                && order.payment().is_none_or(|payment| payment.chained_amount().is_some())
+        };
+        orders.take_while(is_chained).count()
     }
 
-    /// Takes orders as long as the outputs pay for them.
-    fn sign_chain(&mut self, amounts: &[u64], outputs: Vec<Unspent>) -> VecDeque<Link> {
-        let mut outputs = VecDeque::from(outputs);
-        let mut chain = VecDeque::<Link>::new();
-        let mut bytes = 0;
-        let mut unpaid: u128 = amounts.iter().copied().map(u128::from).sum();
-        for &amount in amounts {
-            let fits = |spent: &&[Unspent]| self.orders[0].payment.has_room_for(spent);
-            let Some(spent) = covering(outputs.make_contiguous(), amount).filter(fits) else {
-                break;
-            };
-            let Some(mut order) = self.orders.pop_front() else { break };
-            unpaid -= u128::from(amount);
-            order.payment.draw_key(self.wallet.keys[0]);
-            let leaves_spare = self.memory.leaves_spare(spent, amount, unpaid);
-            let keys = order.keys();
-            let keys = Vec::from_iter(keys.iter());
-            let sign = AssertUnwindSafe(|| order.payment.sign(spent, leaves_spare, &keys));
-            let transaction = match catch_unwind(sign) {
-                Ok(Ok(transaction)) => transaction,
-                Ok(Err(error)) => {
-                    self.fail(vec![(order, error)]);
-                    continue;
-                }
-                Err(panic) => {
-                    order.pass_panic(panic);
-                    continue;
-                }
-            };
-            bytes += transaction.bytes().len();
-            if bytes > BATCH_BYTES_MAX {
-                self.orders.push_front(order);
-                break;
-            }
-            let inputs = spent.len();
-            outputs.drain(..inputs);
-            let change = order.payment.change_in(&transaction, self.wallet.keys);
-            change.iter().for_each(|it| outputs.push_front(it.clone()));
-            self.memory.count_payment(leaves_spare);
-            let is_child = chain.back().is_some_and(|parent| parent.change.is_some());
-            chain.push_back(Link { order, transaction, is_child, change, refusal: None });
+    fn sign(&mut self, order: &mut Order, draft: &mut ChainDraft) -> Result<Signing> {
+        match &mut order.job {
+            Job::Payment(payment, keys) => self.sign_payment(payment, keys, draft),
+            Job::Request(request) => self.sign_request(request, &order.sent, draft),
         }
-        chain
     }
 
-    fn answer(&mut self, order: Order, outcome: Result<Sent>) {
+    fn sign_payment(
+        &mut self,
+        payment: &mut Payment,
+        keys: &[SigningKey],
+        draft: &mut ChainDraft,
+    ) -> Result<Signing> {
+        let Some(spent) = draft.outputs_for(payment, 0).filter(|_| draft.takes_payments()) else {
+            return Ok(Signing::Later);
+        };
+        payment.draw_key(payment.owners[0]);
+        let leaves_spare = self.leaves_spare(payment, &spent, draft);
+        Ok(Signing::Signed(vec![payment.sign(&spent, leaves_spare, &Vec::from_iter(keys))?]))
+    }
+
+    fn memory(&mut self, account: Account) -> &mut Memory {
+        self.memories.get_mut(&account).expect("a round has all accounts of its orders")
+    }
+
+    fn answer(&mut self, order: Order, outcome: Result<Vec<Sent>>) {
         self.answers.push(order.answer(outcome));
+    }
+
+    /// Ends orders with their errors, unless the ledger has their writes after all.
+    fn fail(&mut self, failures: Vec<(Order, Error)>) {
+        let (requests, payments) =
+            failures.into_iter().partition(|(order, _)| order.request().is_some());
+        self.fail_requests(requests);
+        self.fail_payments(payments);
     }
 
     /// Answers are kept for the end of the round, so that their callers return together, unless a wait comes first.

@@ -49,6 +49,14 @@ pub(super) enum Selection {
     Short,
 }
 
+/// The outputs that cover the amount.
+pub(super) enum Choice {
+    /// They fit into one transaction.
+    Spend(Vec<Unspent>),
+    /// They have to be merged first.
+    Merge(Vec<Unspent>),
+}
+
 /// Takes outputs in the given order; if these do not fit, the largest. Without an amount it takes all.
 pub(super) fn select(outputs: &[Unspent], amount: Option<u64>, room: Room) -> Selection {
     let amount = amount.unwrap_or_else(|| sum(outputs));
@@ -67,7 +75,7 @@ pub(super) fn select(outputs: &[Unspent], amount: Option<u64>, room: Room) -> Se
 }
 
 /// The shortest beginning of the outputs that has the amount.
-pub(super) fn covering(outputs: &[Unspent], amount: u64) -> Option<&[Unspent]> {
+pub(crate) fn covering(outputs: &[Unspent], amount: u64) -> Option<&[Unspent]> {
     let mut sum = 0_u64;
     let last = outputs.iter().position(|output| {
         sum = sum.saturating_add(output.amount);

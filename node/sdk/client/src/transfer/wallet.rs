@@ -11,6 +11,12 @@ use crate::{
     unspent::{Listed, can_spend, sum},
 };
 
+/// Fewer transactions are read one by one.
+const BULK_MIN: usize = 4;
+
+/// The transactions that have created outputs.
+pub(super) type Makers = HashMap<TransactionId, Parsed>;
+
 /// The keys that pay, and the asset.
 pub(super) struct Wallet<'a> {
     pub(super) client: &'a Client,
@@ -104,7 +110,18 @@ impl Wallet<'_> {
     /// Compares listed outputs with the transactions that created them, whose ids are hashes. The change goes
     /// to the listed condition, and a signature does not cover the condition that it fulfils.
     pub(super) fn confirm(&self, listed: Vec<Unspent>) -> Result<Vec<Unspent>> {
-        let found = self.made(&listed.iter().map(|it| it.spend.output).collect::<Vec<_>>())?;
+        let mut makers = makers_of(self.client, &listed);
+        self.confirm_with(listed, &mut makers)
+    }
+
+    /// The same with the transactions that are read already.
+    pub(super) fn confirm_with(
+        &self,
+        listed: Vec<Unspent>,
+        makers: &mut Makers,
+    ) -> Result<Vec<Unspent>> {
+        let found =
+            self.made(&listed.iter().map(|it| it.spend.output).collect::<Vec<_>>(), makers)?;
         let differs = |(it, (made, is_free)): &(&Unspent, &(Unspent, bool))| {
             !is_free || (it.amount, &it.spend) != (made.amount, &made.spend)
         };
@@ -116,12 +133,15 @@ impl Wallet<'_> {
 
     /// Outputs from the transactions that created them. The ledger decides whether they are unspent.
     pub(super) fn named(&self, outputs: &[OutputReference]) -> Result<Vec<Unspent>> {
-        Ok(self.made(outputs)?.into_iter().map(|(output, _)| output).collect())
+        Ok(self.made(outputs, &mut Makers::new())?.into_iter().map(|(output, _)| output).collect())
     }
 
     /// The same, each with whether it has shares outside an escrow.
-    fn made(&self, outputs: &[OutputReference]) -> Result<Vec<(Unspent, bool)>> {
-        let mut makers = HashMap::new();
+    fn made(
+        &self,
+        outputs: &[OutputReference],
+        makers: &mut Makers,
+    ) -> Result<Vec<(Unspent, bool)>> {
         let mut state = Vec::<Unspent>::new();
         let mut is_store_away = false;
         let one = |output: &OutputReference| {
@@ -206,6 +226,20 @@ impl Wallet<'_> {
             owners: spend.owners.len(),
             others: spend.owners.iter().filter(|key| !self.keys.contains(key)).copied().collect(),
         })
+    }
+}
+
+/// Those makers of outputs that few requests can read.
+pub(super) fn makers_of<'a>(
+    client: &Client,
+    outputs: impl IntoIterator<Item = &'a Unspent>,
+) -> Makers {
+    let ids =
+        HashSet::<_>::from_iter(outputs.into_iter().map(|output| output.spend.output.transaction));
+    if ids.len() < BULK_MIN {
+        Makers::new()
+    } else {
+        client.transactions_in_bulk(&Vec::from_iter(ids))
     }
 }
 

@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
+use cairn_ledger::{idempotency::IdempotencyKey, terms::Terms};
+
 use super::Term;
 use crate::{
-    AuthorityAct, ClassDefinition, Client, Create, EscrowEnd, FreezeTarget, Prepared, PublicKey,
-    RegisterRules, Result, Seals, SigningKey, Transfer, Update, sending::checked_metadata,
+    AuthorityAct, ClassDefinition, Client, Create, EscrowEnd, FreezeTarget, PaymentError, Prepared,
+    PublicKey, RegisterRules, Result, Seals, SigningKey, Transfer, Update, create::KnownClasses,
+    sending::checked_metadata,
 };
 
 /// What one transaction does.
@@ -62,29 +65,60 @@ impl Step {
         self.signers.iter().map(|key| key.public()).collect()
     }
 
+    pub(crate) fn keys(&self) -> Vec<&SigningKey> {
+        self.signers.iter().map(|key| &**key).collect()
+    }
+
     /// Whether its change has an idempotency key, which it keeps in place of that of its request.
     pub fn has_own_key(&self) -> bool {
-        match &self.change {
-            Change::Create(creation) => creation.has_idempotency_key(),
-            Change::Transfer(transfer) => transfer.has_idempotency_key(),
-            _ => false,
-        }
+        self.own_key().is_some()
+    }
+
+    pub(crate) fn own_key(&self) -> Option<IdempotencyKey> {
+        let text = match &self.change {
+            Change::Create(creation) => creation.idempotency_key.as_ref(),
+            Change::Transfer(transfer) => transfer.idempotency_key.as_ref(),
+            _ => None,
+        };
+        Some(IdempotencyKey::of_text(self.payer().public(), text?))
     }
 
     /// Whether another transaction may do the same after this one has lost to a rival.
     pub(crate) fn may_choose_again(&self) -> bool {
-        matches!(self.change, Change::Transfer(_) | Change::Act(_) | Change::Freeze { .. })
+        match &self.change {
+            Change::Transfer(transfer) => transfer.named.is_empty(),
+            Change::Act(act) => act.named.is_none(),
+            change => matches!(change, Change::Freeze { .. }),
+        }
     }
 
-    /// Its unsigned transaction. Envelopes are bound to the terms, so a change that can have some gets its term before
-    /// it is sealed.
+    /// Its unsigned transaction.
+    #[allow(dead_code, reason = "offers use it")]
     pub(crate) fn prepare(&self, client: &Client, term: Option<&Term>) -> Result<Option<Prepared>> {
+        self.prepare_until(client, term, None, &mut KnownClasses::default())
+    }
+
+    /// The same with a deadline. Envelopes are bound to the terms, so a change that can have some gets its terms before
+    /// it is sealed.
+    pub(crate) fn prepare_until(
+        &self,
+        client: &Client,
+        term: Option<&Term>,
+        until: Option<u64>,
+        classes: &mut KnownClasses,
+    ) -> Result<Option<Prepared>> {
         let signers = self.public_keys();
         let with_term = |metadata: &str| -> Result<String> {
-            let metadata = checked_metadata(metadata)?;
-            Ok(term.map_or_else(|| metadata.to_owned(), |term| term.add_to(metadata)))
+            let deadline = Terms { until, ..Terms::default() };
+            let metadata =
+                deadline.add_to(checked_metadata(metadata)?).map_err(PaymentError::Build)?;
+            Ok(term.map(|term| term.add_to(&metadata)).unwrap_or(metadata))
         };
-        let create = |creation| client.prepare_step(creation, self.payer(), term).map(Some);
+        let mut create = |creation: &Create| {
+            let mut creation = creation.clone();
+            creation.terms.until = creation.terms.until.into_iter().chain(until).min();
+            client.prepare_step(&creation, self.payer(), term, classes).map(Some)
+        };
         let unsealed = match &self.change {
             Change::Create(creation) => return create(creation),
             Change::Transfer(transfer) => {
@@ -111,9 +145,6 @@ impl Step {
             }
             Change::Prepared(draft) => draft.clone(),
         };
-        Ok(Some(match term {
-            Some(term) => cairn_seal::with_terms(&unsealed, &term.add_to("null"))?,
-            None => unsealed,
-        }))
+        Ok(Some(cairn_seal::with_terms(&unsealed, &with_term("null")?)?))
     }
 }

@@ -1,13 +1,25 @@
 //! The outputs with which a chain begins, and the spare output that lets other processes pay with the same keys.
 
-use std::{thread, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    thread,
+    time::Duration,
+};
 
 use cairn_base::{backoff::jitter, clock};
 
-use super::{Memory, Round};
+use super::{
+    Memory, Round,
+    draft::{ChainDraft, Purse},
+};
 use crate::{
-    BATCH_MAX, Height, Result, Unspent,
-    transfer::{selection::covering, wallet::Holdings},
+    BATCH_MAX, Client, Height, Result, Unspent,
+    transfer::{
+        payment::Payment,
+        queue::Account,
+        selection::covering,
+        wallet::{Holdings, makers_of},
+    },
     unspent::sum,
 };
 
@@ -24,46 +36,112 @@ const SPARE_OWNERS_MAX: usize = 8;
 /// The mean pause after repeated conflicts, which keeps two processes from choosing in step.
 const CONFLICT_PAUSE: Duration = Duration::from_millis(25);
 
+/// The payments of one account in a chain, each with its amount.
+type Dues<'a> = Vec<(&'a Payment, u64)>;
+
 impl Round<'_> {
-    /// Outputs that pay as many of the first amounts as possible, in the order in which they are spent.
-    pub(super) fn funds(&mut self, amounts: &[u64]) -> Result<Vec<Unspent>> {
-        let total = amounts.iter().fold(0_u64, |total, it| total.saturating_add(*it));
-        let pays = |it: &Unspent| it.amount >= total && !self.wallet.client.is_taken(it);
-        if let Some(change) = self.memory.change.take().filter(pays) {
-            return Ok(vec![change]);
+    /// For each account of the first orders, the outputs that pay as many of its amounts as possible. It fails only if no
+    /// validator serves the client: a payment without outputs meets any other error by itself.
+    pub(super) fn funds(&mut self, count: usize) -> Result<HashMap<Account, Purse>> {
+        let client = self.client;
+        let mut dues = BTreeMap::<Account, Dues<'_>>::new();
+        for payment in self.orders.iter().take(count).flat_map(|order| order.payments()) {
+            if let Some(amount) = payment.chained_amount() {
+                dues.entry(payment.account()).or_default().push((payment, amount));
+            }
         }
-        let losses = self.orders[0].losses;
+        let losses = self.orders.front().map_or(0, |order| order.losses);
         if losses > 1 {
             thread::sleep(jitter(CONFLICT_PAUSE, 0.0..2.0));
         }
-        let covers = |held: &Holdings| sum(&held.own) >= total;
-        let mut outputs = self.wallet.read_until(covers, Height(0))?.own;
-        // A random idempotency key would tie a payment to the first key, while another key may have to pay it.
-        outputs.retain(|it| self.wallet.keys.iter().all(|key| it.spend.owners.contains(key)));
-        self.memory.note_read(&mut outputs, amounts[0], losses > 0);
-        self.wallet.client.put_taken_last(&mut outputs);
-        outputs.truncate(self.count_spent(&outputs, amounts));
-        self.wallet.confirm(outputs)
+        let mut purses = HashMap::new();
+        let mut listed = Vec::new();
+        for (account, dues) in &dues {
+            let memory =
+                self.memories.get_mut(account).expect("a round has all accounts of its orders");
+            let unpaid = dues.iter().map(|(_, amount)| u128::from(*amount)).sum();
+            let pays =
+                |change: &Unspent| u128::from(change.amount) >= unpaid && !client.is_taken(change);
+            let change = memory.change.take().filter(pays);
+            if change.is_none() {
+                listed.push((*account, unless_outage(memory.read(client, dues, losses > 0))?));
+            }
+            purses.insert(*account, Purse { outputs: change.into_iter().collect(), unpaid });
+        }
+        let mut makers = makers_of(client, listed.iter().flat_map(|(_, outputs)| outputs));
+        for (account, outputs) in listed {
+            let confirmed = dues[&account][0].0.wallet(client).confirm_with(outputs, &mut makers);
+            purses.entry(account).or_default().outputs = unless_outage(confirmed)?.into();
+        }
+        Ok(purses)
     }
 
-    /// How many of the first outputs a chain spends.
-    fn count_spent(&self, outputs: &[Unspent], amounts: &[u64]) -> usize {
-        let mut count = 0;
-        let mut change = 0;
-        for (order, &amount) in self.orders.iter().zip(amounts) {
-            if change < amount {
-                let more = covering(&outputs[count..], amount - change);
-                let Some(more) = more.filter(|it| order.payment.has_room_for(it)) else { break };
-                count += more.len();
-                change = change.saturating_add(sum(more));
-            }
-            change -= amount;
-        }
-        count
+    /// Whether a payment splits its change. A half must pay the same again, and all that its account has unpaid in this
+    /// chain.
+    pub(super) fn leaves_spare(
+        &mut self,
+        payment: &Payment,
+        spent: &[Unspent],
+        draft: &ChainDraft,
+    ) -> bool {
+        let (Some(amount), Some(purse)) =
+            (payment.chained_amount(), draft.purses.get(&payment.account()))
+        else {
+            return false;
+        };
+        let memory = self.memory(payment.account());
+        let half = sum(spent).saturating_sub(amount) / 2;
+        let leaves_spare = memory.spare_after == Some(0)
+            && half >= amount
+            && u128::from(half) >= purse.unpaid.saturating_sub(amount.into())
+            && spent.iter().all(|it| it.spend.owners.len() <= SPARE_OWNERS_MAX)
+            && spent.iter().all(|output| output.spend.condition == spent[0].spend.condition);
+        memory.spare_after =
+            memory.spare_after.filter(|_| !leaves_spare).map(|left| left.saturating_sub(1));
+        leaves_spare
     }
 }
 
+fn unless_outage(outputs: Result<Vec<Unspent>>) -> Result<Vec<Unspent>> {
+    outputs.or_else(|error| error.for_other_calls().map_or(Ok(Vec::new()), |_| Err(error)))
+}
+
+/// How many of the first outputs a chain spends.
+fn count_spent(outputs: &[Unspent], dues: &Dues<'_>) -> usize {
+    let mut count = 0;
+    let mut change = 0;
+    for &(payment, amount) in dues {
+        if change < amount {
+            let more = covering(&outputs[count..], amount - change);
+            let Some(more) = more.filter(|it| payment.has_room_for(it)) else { break };
+            count += more.len();
+            change = change.saturating_add(sum(more));
+        }
+        change -= amount;
+    }
+    count
+}
+
 impl Memory {
+    /// The listed outputs that a chain spends, in that order.
+    fn read(
+        &mut self,
+        client: &Client,
+        dues: &Dues<'_>,
+        follows_conflict: bool,
+    ) -> Result<Vec<Unspent>> {
+        let (first, first_amount) = dues[0];
+        let total = dues.iter().fold(0_u64, |total, (_, amount)| total.saturating_add(*amount));
+        let covers = |held: &Holdings| sum(&held.own) >= total;
+        let mut outputs = first.wallet(client).read_until(covers, Height(0))?.own;
+        // A random idempotency key would tie a payment to the first key, while another key may have to pay it.
+        outputs.retain(|it| first.owners.iter().all(|key| it.spend.owners.contains(key)));
+        self.note_read(&mut outputs, first_amount, follows_conflict);
+        client.put_taken_last(&mut outputs);
+        outputs.truncate(count_spent(&outputs, dues));
+        Ok(outputs)
+    }
+
     /// After a conflict, it puts first the outputs that the last read has listed too: no queue is spending those.
     fn note_read(&mut self, outputs: &mut [Unspent], amount: u64, follows_conflict: bool) {
         let spares = outputs.iter().filter(|it| it.amount >= amount).count();
@@ -75,19 +153,5 @@ impl Memory {
             let rank = |it: &Unspent| (!before.contains(&it.spend.output), clock::random::<4>());
             outputs.sort_by_cached_key(rank);
         }
-    }
-
-    /// Whether a payment splits its change. A half must pay the same again, and all that is `unpaid` in this chain.
-    pub(super) fn leaves_spare(&self, spent: &[Unspent], amount: u64, unpaid: u128) -> bool {
-        let half = sum(spent).saturating_sub(amount) / 2;
-        self.spare_after == Some(0)
-            && half >= amount
-            && u128::from(half) >= unpaid
-            && spent.iter().all(|it| it.spend.owners.len() <= SPARE_OWNERS_MAX)
-    }
-
-    pub(super) fn count_payment(&mut self, has_left_spare: bool) {
-        let left = self.spare_after.filter(|_| !has_left_spare);
-        self.spare_after = left.map(|it| it.saturating_sub(1));
     }
 }

@@ -1,27 +1,25 @@
 //! Finds the payments of a round that the ledger has already, by their idempotency keys.
 
-use std::{
-    collections::{BTreeMap, HashMap, HashSet},
-    mem,
-};
+use std::{collections::HashMap, mem};
 
-use cairn_api_types::{
-    Report,
-    lookup::{Lookup, LookupKey},
-};
-use cairn_ledger::{json::Strictness, transaction};
+use cairn_api_types::lookup::{Lookup, LookupKey};
+use cairn_ledger::transaction;
 
 use super::{Memory, Round};
 use crate::{
-    Error, Height, Parsed, Result, Sent, TransactionId, idempotency::Earlier,
-    transfer::order::Order,
+    Error, Height, Parsed, Result, Sent,
+    idempotency::Earlier,
+    transfer::{
+        order::{Job, Order},
+        payment::Payment,
+    },
 };
 
 /// The number of sent keys that a queue remembers.
 const RECENT_KEYS_MAX: usize = 1000;
 
-/// A block is read whole if it has so many of the wanted transactions, as when a list of payments is repeated.
-const WANTED_OF_BLOCK_MIN: usize = 16;
+/// So many transactions are read together, as when a list of payments is repeated.
+const BULK_MIN: usize = 16;
 
 /// What is known of an idempotency key.
 enum KeyUse {
@@ -35,8 +33,8 @@ enum KeyUse {
 }
 
 impl Round<'_> {
-    /// Answers the orders whose keys are used.
-    pub(super) fn answer_repetitions(&mut self) -> Result<()> {
+    /// Answers the payments whose keys are used.
+    pub(super) fn answer_repeated_payments(&mut self) -> Result<()> {
         if !self.needs_lookup() {
             return Ok(());
         }
@@ -45,9 +43,9 @@ impl Round<'_> {
         let answered = self.answers.len();
         while let Some(mut order) = orders.pop_front() {
             match self.earlier(&order, uses.next().unwrap_or(KeyUse::Possible)) {
-                Ok(Some(sent)) => self.answer(order, Ok(sent)),
+                Ok(Some(sent)) => self.answer(order, Ok(vec![sent])),
                 Ok(None) => {
-                    order.is_looked_up = true;
+                    order.is_looked_up |= order.payment().is_some();
                     self.orders.push_back(order);
                 }
                 Err(error) if error.for_other_calls().is_some() => {
@@ -58,12 +56,12 @@ impl Round<'_> {
                 Err(error) => self.answer(order, Err(error)),
             }
         }
-        self.memory.are_keys_new = self.answers.len() == answered;
+        let are_keys_new = self.answers.len() == answered;
+        self.memories.values_mut().for_each(|memory| memory.are_keys_new = are_keys_new);
         Ok(())
     }
 
-    /// Ends orders with their errors, unless the ledger has their payments after all.
-    pub(super) fn fail(&mut self, failures: Vec<(Order, Error)>) {
+    pub(super) fn fail_payments(&mut self, failures: Vec<(Order, Error)>) {
         let orders = Vec::from_iter(failures.iter().map(|(order, _)| order));
         let uses = self.key_uses(&orders);
         let outage = uses.as_ref().err().and_then(Error::for_other_calls);
@@ -74,11 +72,12 @@ impl Round<'_> {
                 None => outage.as_ref().and_then(Error::for_other_calls).map_or(Ok(None), Err),
             };
             // A refusal would say that a repeated payment was never made.
-            let may_be_repeated = order.payment.transfer.has_idempotency_key()
-                && !order.is_looked_up
-                && !matches!(error, Error::OutcomeUnknown { .. });
+            let may_be_repeated =
+                order.payment().is_some_and(|payment| payment.transfer.has_idempotency_key())
+                    && !order.is_looked_up
+                    && !matches!(error, Error::OutcomeUnknown { .. });
             let outcome = match earlier {
-                Ok(Some(sent)) => Ok(sent),
+                Ok(Some(sent)) => Ok(vec![sent]),
                 Err(lookup_error) if may_be_repeated => Err(lookup_error),
                 Ok(None) | Err(_) => Err(error),
             };
@@ -89,89 +88,86 @@ impl Round<'_> {
     /// The ledger refuses a used key anyway, so a queue that has change and meets only new keys saves the request.
     /// It never does for a payment with data: a repetition must not give a validator data that it has erased.
     fn needs_lookup(&self) -> bool {
-        let memory = &self.memory;
-        let total: u128 =
-            self.orders.iter().filter_map(Order::chained_amount).map(u128::from).sum();
-        let has_change = memory.change.as_ref().is_some_and(|it| u128::from(it.amount) >= total);
-        let may_skip = has_change && memory.are_keys_new;
+        let mut totals = HashMap::<_, u128>::new();
+        for payment in self.orders.iter().flat_map(Order::payments) {
+            *totals.entry(payment.account()).or_default() +=
+                u128::from(payment.chained_amount().unwrap_or(0));
+        }
         self.orders.iter().any(|order| {
-            let Some(key) = order.payment.key_that_may_be_used() else { return false };
+            let Some(payment) = order.payment() else { return false };
+            let Some(key) = payment.key_that_may_be_used() else { return false };
+            let memory = &self.memories[&payment.account()];
+            let has_change = memory
+                .change
+                .as_ref()
+                .is_some_and(|it| u128::from(it.amount) >= totals[&payment.account()]);
             // The ledger checks the deadline before the key.
-            let is_plain = !order.payment.has_data && order.payment.transfer.terms.until.is_none();
-            let is_safe = may_skip && order.sent.is_empty() && is_plain;
+            let is_plain = !payment.has_data && payment.transfer.terms.until.is_none();
+            let is_safe = has_change && memory.are_keys_new && order.sent.is_empty() && is_plain;
             !(order.is_looked_up || is_safe) || memory.recent_keys.contains(key)
         })
     }
 
     /// One request for several keys. A single key is read with its transaction.
     fn key_uses(&self, orders: &[&Order]) -> Result<Vec<KeyUse>> {
-        let keys = orders.iter().filter_map(|it| it.payment.key_that_may_be_used());
+        let keys = orders.iter().filter_map(|order| order.payment()?.key_that_may_be_used());
         let keys: Vec<_> = keys.map(|it| LookupKey { payer: it.payer, key: it.hash }).collect();
         let mut reports = Vec::new();
         if keys.len() > 1 {
-            match self.wallet.client.look_up(&Lookup { ids: Vec::new(), idempotency_keys: keys }) {
+            match self.client.look_up(&Lookup { ids: Vec::new(), idempotency_keys: keys }) {
                 Ok(found) => reports = found.idempotency_keys,
                 Err(error) if error.is_transient() => return Err(error),
                 // An older validator lacks the route.
                 Err(_) => {}
             }
         }
-        let mut shown = self.read_blocks(&reports);
+        let ids = Vec::from_iter(reports.iter().flatten().filter_map(|report| report.id));
+        let read = if ids.len() < BULK_MIN {
+            HashMap::new()
+        } else {
+            self.client.transactions_in_bulk(&ids)
+        };
+        let signed = transaction::admit(read.into_values().collect()).into_iter().flatten();
+        let mut shown =
+            HashMap::<_, _>::from_iter(signed.map(|transaction| (transaction.id(), transaction)));
         let mut reports = reports.into_iter();
         let key_use = |order: &&Order| {
-            let Some(key) = order.payment.key_that_may_be_used() else { return KeyUse::Unused };
+            let Some(payment) = order.payment() else { return KeyUse::Unused };
+            let Some(key) = payment.key_that_may_be_used() else { return KeyUse::Unused };
             let Some(found) = reports.next() else { return KeyUse::Possible };
             let Some(report) = found else { return KeyUse::Unused };
             let Some(id) = report.id else { return KeyUse::Possible };
-            let sent =
-                Sent { resubmitted: true, ..Sent::committed(id, order.payment.asset, &report) };
+            let sent = Sent { resubmitted: true, ..Sent::committed(id, payment.asset, &report) };
             if order.sent.contains(&id) {
                 return KeyUse::Own(sent);
             }
             match shown.remove(&id).filter(|it| it.idempotency_key() == Some(key)) {
-                Some(transaction) => KeyUse::Shown(Box::new(Earlier { transaction, sent })),
+                Some(transaction) => KeyUse::Shown(Box::new(Earlier {
+                    transaction: Parsed::clone(&transaction),
+                    sent,
+                })),
                 None => KeyUse::Possible,
             }
         };
         Ok(orders.iter().map(key_use).collect())
     }
 
-    /// The validly signed transactions of reports, from the blocks that have many of them. A block is no certified read.
-    fn read_blocks(&self, reports: &[Option<Report>]) -> HashMap<TransactionId, Parsed> {
-        let client = self.wallet.client;
-        let mut wanted = BTreeMap::<Height, HashSet<TransactionId>>::new();
-        for (height, id) in reports.iter().flatten().filter_map(|it| it.height.zip(it.id)) {
-            wanted.entry(height).or_default().insert(id);
-        }
-        wanted.retain(|_, ids| ids.len() >= WANTED_OF_BLOCK_MIN && !client.is_certified());
-        let mut parsed = Vec::new();
-        for (height, ids) in wanted {
-            // After an error the reads of single transactions say more.
-            let Ok(Some(block)) = client.block(height) else { break };
-            let listed = block.transactions.into_iter();
-            let listed = listed.filter(|it| it.id.is_some_and(|id| ids.contains(&id)));
-            parsed.extend(listed.filter_map(|it| {
-                transaction::parse(it.transaction?.get().as_bytes().into(), Strictness::Strict).ok()
-            }));
-        }
-        let signed = transaction::admit(parsed).into_iter().flatten();
-        signed.map(|it| (it.id(), Parsed::clone(&it))).collect()
-    }
-
+    /// The committed transaction of a payment's idempotency key. Fails if that is another payment.
     fn earlier(&self, order: &Order, key_use: KeyUse) -> Result<Option<Sent>> {
-        match key_use {
-            KeyUse::Unused => Ok(None),
-            KeyUse::Own(sent) => Ok(Some(sent)),
-            KeyUse::Shown(earlier) => order.compare(*earlier, self.wallet.client).map(Some),
-            KeyUse::Possible => order.earlier(self.wallet.client),
-        }
+        let Job::Payment(payment, keys) = &order.job else { return Ok(None) };
+        let earlier = match key_use {
+            KeyUse::Unused => return Ok(None),
+            KeyUse::Own(sent) => return Ok(Some(sent)),
+            KeyUse::Shown(earlier) => Some(payment.same_as(*earlier, self.client, keys.first())?),
+            KeyUse::Possible => payment.earlier(self.client, Height(0), keys.first())?,
+        };
+        Ok(earlier.map(|earlier| earlier.sent))
     }
 }
 
 impl Memory {
-    pub(super) fn note_key(&mut self, order: &Order) {
-        let named = order.payment.key.filter(|_| order.payment.transfer.has_idempotency_key());
-        self.recent_keys.extend(named);
+    pub(super) fn note_key(&mut self, payment: &Payment) {
+        self.recent_keys.extend(payment.key.filter(|_| payment.transfer.has_idempotency_key()));
         if self.recent_keys.len() > RECENT_KEYS_MAX {
             self.recent_keys.pop_front();
         }

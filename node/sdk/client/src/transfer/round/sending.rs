@@ -1,18 +1,23 @@
 //! Sends a chain, and decides what becomes of the links after one that is not committed.
 
-use std::{collections::VecDeque, mem};
+use std::{
+    collections::{HashSet, VecDeque},
+    mem,
+};
 
-use cairn_api_types::TransactionStatus;
+use cairn_api_types::{Report, TransactionStatus};
 
-use super::Round;
+use super::{Round, draft::inputs_of};
 use crate::{
-    BATCH_MAX, Error, ErrorCode, Notice, Parsed, PaymentError, Result, Sent, Transient, Unspent,
-    Wait,
-    sending::Submission,
+    BATCH_MAX, Error, ErrorCode, Height, Notice, Parsed, PaymentError, Result, Sent, TransactionId,
+    Transient, Unspent, Wait,
+    groups::cause_of,
+    sending::{Submission, until_decided},
     transfer::{
         attempt::{Attempt, attempt},
-        order::Order,
+        order::{Job, Order},
         payer::CHOICES_MAX,
+        queue::Account,
     },
 };
 
@@ -24,13 +29,13 @@ const LOSSES_BELIEVED: usize = 3;
 /// without one, the limit grows by the square of this.
 const GROWTH: usize = 4;
 
-/// A signed payment of a chain.
+/// A signed order of a chain.
 pub(super) struct Link {
     pub(super) order: Order,
-    pub(super) transaction: Parsed,
-    /// Whether it spends the change of the link before it, which may have none.
-    pub(super) is_child: bool,
-    pub(super) change: Option<Unspent>,
+    /// One, or a group.
+    pub(super) transactions: Vec<Parsed>,
+    /// What each of its payments leaves for the next one.
+    pub(super) changes: Vec<(Account, Option<Unspent>)>,
     /// What the last list has said about it.
     pub(super) refusal: Option<ErrorCode>,
 }
@@ -50,13 +55,23 @@ struct Chain {
     failures: Vec<(Order, Error)>,
 }
 
+/// How a link has ended, unless it has failed.
+enum Settled {
+    Committed(Vec<Sent>),
+    /// It will never be committed, because of a block up to this height, and its order can be signed again.
+    Lost(Height),
+}
+
 impl Round<'_> {
-    pub(super) fn send_chain(&mut self, mut links: VecDeque<Link>) {
-        for Link { order, transaction, .. } in &mut links {
-            order.payment.note_sent();
-            order.sent.push(transaction.id());
+    /// `cut_at` is the number of orders before one that could not join the chain.
+    pub(super) fn send_chain(&mut self, mut links: VecDeque<Link>, cut_at: Option<usize>) {
+        for Link { order, transactions, .. } in &mut links {
+            order.sent.extend(transactions.iter().map(Parsed::id));
             order.is_looked_up = false;
-            self.memory.note_key(order);
+            if let Job::Payment(payment, _) = &mut order.job {
+                payment.note_sent();
+                self.memory(payment.account()).note_key(payment);
+            }
         }
         let mut chain = Chain { list_max: links.len(), links, ..Chain::default() };
         while let Some(first) = chain.links.front() {
@@ -67,19 +82,22 @@ impl Round<'_> {
             self.deliver();
             self.settle_first(&mut chain);
         }
-        self.memory.links_max = if chain.again.is_empty() {
-            (self.memory.links_max * GROWTH * GROWTH).min(BATCH_MAX)
-        } else {
-            (chain.committed * GROWTH).clamp(1, BATCH_MAX)
-        };
+        // The outputs that were read for the orders after a cut are wasted, if they are of many accounts.
+        let cut_at = cut_at.filter(|_| self.memories.len() > GROWTH * GROWTH);
+        let useful = if chain.again.is_empty() { cut_at } else { Some(chain.committed) };
+        for memory in self.memories.values_mut() {
+            let limit = useful.map_or(memory.links_max * GROWTH * GROWTH, |links| links * GROWTH);
+            memory.links_max = limit.clamp(1, BATCH_MAX);
+        }
         chain.again.into_iter().rev().for_each(|order| self.orders.push_front(order));
         self.fail(chain.failures);
     }
 
     /// Sends the first links, and ends those that are committed. Returns whether all are.
     fn send_list(&mut self, chain: &mut Chain, count: usize) -> bool {
-        let client = self.wallet.client;
-        let list = Vec::from_iter(chain.links.iter().take(count).map(|it| &it.transaction));
+        let client = self.client;
+        let list =
+            Vec::from_iter(chain.links.iter().take(count).flat_map(|link| &link.transactions));
         list.iter().for_each(|it| client.notify(&Notice::Sending(it.id())));
         let answer = client.send_list(&Vec::from_iter(list.iter().map(|it| &it.bytes()[..])));
         list.iter().for_each(|it| client.notify(&Notice::SendingEnded(it.id())));
@@ -90,24 +108,25 @@ impl Round<'_> {
             chain.list_max = count / 2;
         }
         let committed = chain.committed;
-        let mut reports = answer.reports.into_iter();
-        let mut is_parent_committed = true;
+        let mut rest = &answer.reports[..];
+        let mut uncommitted = HashSet::new();
         for mut link in mem::take(&mut chain.links) {
-            let report = reports.next();
-            let is_committed =
-                report.as_ref().is_some_and(|it| it.status == TransactionStatus::Committed);
+            let reports = rest.split_off(..link.transactions.len()).unwrap_or_default();
+            let are_all = |status| {
+                !reports.is_empty() && reports.iter().all(|report| report.status == status)
+            };
             // No ledger commits a child without its parent.
-            is_parent_committed = is_committed && (is_parent_committed || !link.is_child);
-            match report {
-                Some(report) if is_parent_committed => {
-                    let sent = Sent::committed(link.transaction.id(), self.wallet.asset, &report);
-                    self.commit(chain, link, sent);
-                }
-                report => {
-                    let refused = report.filter(|it| it.status == TransactionStatus::Refused);
-                    link.refusal = refused.and_then(|it| it.reason).map(|it| it.code);
-                    chain.links.push_back(link);
-                }
+            if are_all(TransactionStatus::Committed) && !link.spends_from(&uncommitted) {
+                let sent = |(transaction, report): (&Parsed, &Report)| {
+                    Sent::committed(transaction.id(), transaction.asset(), report)
+                };
+                let sent = link.transactions.iter().zip(reports).map(sent).collect();
+                self.commit(chain, link, sent);
+            } else {
+                let cause = cause_of(reports).filter(|_| are_all(TransactionStatus::Refused));
+                link.refusal = cause.map(|reason| reason.code.clone());
+                uncommitted.extend(link.ids());
+                chain.links.push_back(link);
             }
         }
         chain.committed - committed == count
@@ -115,65 +134,136 @@ impl Round<'_> {
 
     /// Finds the outcome of the first link, which has no undecided parent.
     fn settle_first(&mut self, chain: &mut Chain) {
-        let Some(link) = chain.links.pop_front() else { return };
-        match self.outcome_of(&link, chain.may_be_taken) {
-            Ok(Attempt::Sent(sent)) => {
-                self.commit(chain, link, sent);
+        let Some(mut link) = chain.links.pop_front() else { return };
+        let outcome = self.outcome_of(&mut link, chain.may_be_taken);
+        if !matches!(outcome, Ok(Settled::Committed(_))) {
+            link.changes.iter().for_each(|(account, _)| self.memory(*account).change = None);
+        }
+        match outcome {
+            Ok(Settled::Committed(sent)) => {
                 // The list may have refused its descendants only for the lack of it.
-                chain
-                    .links
-                    .iter_mut()
-                    .take_while(|it| it.is_child)
-                    .for_each(|it| it.refusal = None);
+                let mut ancestors = link.ids().collect();
+                for later in chain.links.iter_mut() {
+                    if later.descends_from(&mut ancestors) {
+                        later.refusal = None;
+                    }
+                }
+                self.commit(chain, link, sent);
             }
-            Ok(Attempt::Lost(height)) => {
-                self.wallet.client.advance_to(height);
-                self.memory.change = None;
+            Ok(Settled::Lost(height)) => {
+                self.client.advance_to(height);
                 chain.lose(link);
             }
-            Err(error) => {
-                self.memory.change = None;
-                chain.fail(link, error);
-            }
+            Err(error) => chain.fail(link, error),
         }
     }
 
-    fn outcome_of(&self, link: &Link, may_be_taken: bool) -> Result<Attempt> {
-        let client = self.wallet.client;
-        let believes_conflict = link.order.losses < LOSSES_BELIEVED;
+    fn outcome_of(&self, link: &mut Link, may_be_taken: bool) -> Result<Settled> {
+        use ErrorCode::{
+            BodyDuplicate, DoubleSpend, Expired, IdempotencyKeyUsed, InputNotFound, NumberTaken,
+        };
+        let client = self.client;
+        let order = &link.order;
+        let believes_conflict = order.losses < LOSSES_BELIEVED;
+        let may_choose_again = order.request().is_none_or(|request| request.may_choose_again());
         // A ledger that was restored lacks the remembered change.
         let is_lost = |code: Option<&ErrorCode>| {
-            use ErrorCode::{DoubleSpend, IdempotencyKeyUsed, InputNotFound};
             believes_conflict
+                && may_choose_again
                 && matches!(code, Some(DoubleSpend | IdempotencyKeyUsed | InputNotFound))
         };
         if !may_be_taken && is_lost(link.refusal.as_ref()) {
-            return Ok(Attempt::Lost(client.seen_height()));
+            return Ok(Settled::Lost(client.seen_height()));
         }
-        let submission = Submission { wait: Wait::Committed, may_be_taken, believes_conflict };
-        match attempt(client, &link.transaction, submission, &[]) {
-            Err(error) if is_lost(error.code()) => Ok(Attempt::Lost(client.seen_height())),
-            outcome => outcome,
+        let outcome = match &link.transactions[..] {
+            [transfer] if may_choose_again && order.payments().next().is_some() => {
+                let submission =
+                    Submission { wait: Wait::Committed, may_be_taken, believes_conflict };
+                attempt(client, transfer, submission, &[]).map(|attempt| match attempt {
+                    Attempt::Sent(sent) => Settled::Committed(vec![sent]),
+                    Attempt::Lost(height) => Settled::Lost(height),
+                })
+            }
+            _ => self.send_alone(link, may_be_taken).map(Settled::Committed),
+        };
+        let Err(error) = outcome else { return outcome };
+        let is_believed = is_lost(error.code());
+        match (&mut link.order.job, error.code()) {
+            // The ledger's time is ahead of what this client knew, or the transaction has waited for long.
+            (Job::Request(request), Some(Expired))
+                if believes_conflict && request.until.is_some() =>
+            {
+                request.renew();
+                client.current_height()?;
+                client.status()?;
+            }
+            (Job::Request(_), Some(DoubleSpend | NumberTaken | BodyDuplicate))
+                if may_choose_again =>
+            {
+                client.current_height()?;
+            }
+            _ if is_believed => {}
+            _ => return Err(error),
         }
+        Ok(Settled::Lost(client.seen_height()))
     }
 
-    fn commit(&mut self, chain: &mut Chain, link: Link, sent: Sent) {
+    /// Sends a group, or a transaction that is no payment, until it is decided.
+    fn send_alone(&self, link: &Link, may_be_taken: bool) -> Result<Vec<Sent>> {
+        let client = self.client;
+        let first = &link.transactions[0];
+        let sent = until_decided(client, first.bytes(), || match &link.transactions[..] {
+            [one] => {
+                Ok(vec![Sent { asset: one.asset(), ..client.send(one.bytes(), Wait::Committed)? }])
+            }
+            members => client.send_members(members, Wait::Committed),
+        });
+        sent.map_err(|error| {
+            let is_refusal = matches!(&error, Error::Rejected(answer) if !matches!(answer.status, 401 | 403 | 408 | 429));
+            if may_be_taken && !is_refusal { error.leaves_unknown(first.id()) } else { error }
+        })
+    }
+
+    fn commit(&mut self, chain: &mut Chain, link: Link, sent: Vec<Sent>) {
         chain.committed += 1;
-        self.memory.change = link.change;
+        for (account, change) in link.changes {
+            self.memory(account).change = change;
+        }
         self.answer(link.order, Ok(sent));
+    }
+}
+
+impl Link {
+    fn ids(&self) -> impl Iterator<Item = TransactionId> {
+        self.transactions.iter().map(Parsed::id)
+    }
+
+    fn spends_from(&self, makers: &HashSet<TransactionId>) -> bool {
+        inputs_of(&self.transactions).any(|output| makers.contains(&output.transaction))
+    }
+
+    /// The same, and it then joins the ancestors.
+    fn descends_from(&self, ancestors: &mut HashSet<TransactionId>) -> bool {
+        let is_descendant = self.spends_from(ancestors);
+        if is_descendant {
+            ancestors.extend(self.ids());
+        }
+        is_descendant
     }
 }
 
 impl Chain {
     /// Another transaction has an input or the idempotency key of the link that was first.
-    fn lose(&mut self, Link { mut order, .. }: Link) {
+    fn lose(&mut self, link: Link) {
+        let ancestors = link.ids().collect();
+        let mut order = link.order;
         order.losses += 1;
         if order.losses < CHOICES_MAX {
             self.again.push(order)
         } else {
             self.failures.push((order, PaymentError::Contended(CHOICES_MAX).into()))
         }
-        self.drop_descendants();
+        self.drop_descendants(ancestors);
     }
 
     /// Ends the link that was first. If no validator decides it, none would decide the others.
@@ -181,8 +271,8 @@ impl Chain {
         let is_unknown = matches!(error, Error::OutcomeUnknown { .. });
         while let Some(link) = self.links.pop_front() {
             let shared = if self.may_be_taken {
-                let cause = Error::from(Transient::EarlierUndecided(first.transaction.id()));
-                is_unknown.then(|| cause.leaves_unknown(link.transaction.id()))
+                let cause = Error::from(Transient::EarlierUndecided(first.transactions[0].id()));
+                is_unknown.then(|| cause.leaves_unknown(link.transactions[0].id()))
             } else {
                 error.for_other_calls()
             };
@@ -192,12 +282,17 @@ impl Chain {
             };
             self.failures.push((link.order, shared));
         }
+        self.drop_descendants(first.ids().collect());
         self.failures.push((first.order, error));
-        self.drop_descendants();
     }
 
-    fn drop_descendants(&mut self) {
-        let count = self.links.iter().take_while(|it| it.is_child).count();
-        self.again.extend(self.links.drain(..count).map(|it| it.order));
+    fn drop_descendants(&mut self, mut ancestors: HashSet<TransactionId>) {
+        for link in mem::take(&mut self.links) {
+            if link.descends_from(&mut ancestors) {
+                self.again.push(link.order);
+            } else {
+                self.links.push_back(link);
+            }
+        }
     }
 }

@@ -1,0 +1,130 @@
+//! A chain while it is signed: its links so far, and the outputs that its accounts have left.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+
+use super::sending::Link;
+use crate::{
+    BATCH_BYTES_MAX, BATCH_MAX, FreezeTarget, OutputReference, Parsed, Sent, Unspent,
+    create::KnownClasses,
+    transfer::{order::Order, payment::Payment, queue::Account, selection::covering},
+    writes::{Change, Step},
+};
+
+/// What has become of an order whose turn it was to be signed.
+pub(super) enum Signing {
+    /// One transaction, or a group.
+    Signed(Vec<Parsed>),
+    /// It has to be first in a chain.
+    Later,
+    /// It needs no further transaction.
+    Done(Vec<Sent>),
+}
+
+/// What an account can spend in a chain.
+#[derive(Default)]
+pub(super) struct Purse {
+    /// In the order in which they are spent.
+    pub(super) outputs: VecDeque<Unspent>,
+    /// The sum of its payments that are not signed yet.
+    pub(super) unpaid: u128,
+}
+
+#[derive(Default)]
+pub(super) struct ChainDraft {
+    pub(super) links: VecDeque<Link>,
+    pub(super) purses: HashMap<Account, Purse>,
+    pub(super) classes: KnownClasses,
+    spent: HashSet<OutputReference>,
+    transactions: usize,
+    bytes: usize,
+    freezes: Vec<FreezeTarget>,
+    has_class: bool,
+}
+
+impl ChainDraft {
+    pub(super) fn new(purses: HashMap<Account, Purse>) -> Self {
+        Self { purses, ..Self::default() }
+    }
+
+    pub(super) fn takes_payments(&self) -> bool {
+        self.freezes.is_empty() && !self.has_class
+    }
+
+    /// Classes and freezes change what other steps may do, so they share a chain only with freezes of other targets.
+    pub(super) fn takes(&self, steps: &[Step]) -> bool {
+        let fits = |step: &Step| match &step.change {
+            Change::Class(..) => false,
+            Change::Freeze { target, .. } => {
+                !self.freezes.is_empty() && !self.freezes.contains(target)
+            }
+            _ => self.takes_payments(),
+        };
+        self.links.is_empty() || steps.iter().all(fits)
+    }
+
+    /// The first outputs of a payment's purse that pay it, after `skipped` ones.
+    pub(super) fn outputs_for(
+        &mut self,
+        payment: &Payment,
+        skipped: usize,
+    ) -> Option<Vec<Unspent>> {
+        let outputs = self.purses.get_mut(&payment.account())?.outputs.make_contiguous();
+        let spent = covering(outputs.get(skipped..)?, payment.chained_amount()?)?;
+        payment.has_room_for(spent).then(|| spent.to_vec())
+    }
+
+    /// Whether a link changes what the owners of a payment hold, which the ledger does not show yet.
+    pub(super) fn concerns(&self, payment: &Payment) -> bool {
+        let transactions = self.links.iter().flat_map(|link| &link.transactions);
+        transactions.filter(|transaction| transaction.asset() == payment.asset).any(|transaction| {
+            let givers = transaction.inputs().iter().flat_map(|input| &input.owners_before);
+            let receivers = transaction.outputs().iter().flat_map(|output| &output.public_keys);
+            givers.chain(receivers).any(|key| payment.owners.contains(key))
+        })
+    }
+
+    /// Whether the list can take these transactions, and has none of their inputs.
+    pub(super) fn has_room_for(&self, signed: &[Parsed]) -> bool {
+        self.transactions + signed.len() <= BATCH_MAX
+            && self.bytes + bytes_of(signed) <= BATCH_BYTES_MAX
+            && inputs_of(signed).all(|output| !self.spent.contains(&output))
+    }
+
+    pub(super) fn add(&mut self, order: Order, transactions: Vec<Parsed>) {
+        self.transactions += transactions.len();
+        self.bytes += bytes_of(&transactions);
+        self.spent.extend(inputs_of(&transactions));
+        let steps = order.request().map_or(&[][..], |request| &request.write.steps);
+        for step in steps {
+            match &step.change {
+                Change::Class(..) => self.has_class = true,
+                Change::Freeze { target, .. } => self.freezes.push(target.clone()),
+                _ => {}
+            }
+        }
+        let mut changes = Vec::new();
+        for payment in order.payments() {
+            let is_its =
+                |transaction: &&Parsed| transaction.idempotency_key() == payment.key.as_ref();
+            let change = transactions.iter().find(is_its).and_then(|it| payment.change_in(it));
+            let purse = self.purses.entry(payment.account()).or_default();
+            while purse
+                .outputs
+                .pop_front_if(|output| self.spent.contains(&output.spend.output))
+                .is_some()
+            {}
+            change.iter().for_each(|change| purse.outputs.push_front(change.clone()));
+            purse.unpaid = purse.unpaid.saturating_sub(payment.amount.unwrap_or(0).into());
+            changes.push((payment.account(), change));
+        }
+        self.links.push_back(Link { order, transactions, changes, refusal: None });
+    }
+}
+
+pub(super) fn inputs_of(transactions: &[Parsed]) -> impl Iterator<Item = OutputReference> {
+    transactions.iter().flat_map(Parsed::inputs).filter_map(|input| input.spends)
+}
+
+fn bytes_of(transactions: &[Parsed]) -> usize {
+    transactions.iter().map(|transaction| transaction.bytes().len()).sum()
+}
