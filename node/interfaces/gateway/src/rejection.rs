@@ -8,13 +8,13 @@ use axum::{
 };
 use cairn_api::pages::ApiError;
 use cairn_client::{
-    Decimals, Error, ErrorAnswer, ErrorCode, NotFound, PaymentError, SealingError, TermsError,
-    TransactionId, Transient,
+    Decimals, Error, ErrorAnswer, ErrorCode, MoveError, NotFound, PaymentError, SealingError,
+    ShardError, TermsError, TransactionId, Transient,
     api::{Problem, TransactionStatus},
     ledger::refusal::Refusal,
 };
 
-use crate::LOG_TARGET;
+use crate::{LOG_TARGET, keys::IDEMPOTENCY_KEY};
 
 /// A failure that API v2 does not have, with its status and cause.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +24,11 @@ pub(crate) const INSUFFICIENT_FUNDS: OwnCode =
     OwnCode("INSUFFICIENT_FUNDS", 409, "The account or the hold has less than the amount");
 pub(crate) const NOT_POSSIBLE: OwnCode =
     OwnCode("NOT_POSSIBLE", 409, "The state of the ledger does not allow the request");
+const IDEMPOTENCY_KEY_CLOSED: OwnCode = OwnCode(
+    "IDEMPOTENCY_KEY_CLOSED",
+    409,
+    "The idempotency key was closed, and never gets a write",
+);
 pub(crate) const PRECONDITION_REQUIRED: OwnCode =
     OwnCode("PRECONDITION_REQUIRED", 428, "The request does not say which revision it replaces");
 pub(crate) const SIGNER_FAILED: OwnCode =
@@ -82,6 +87,8 @@ impl Rejection {
     pub(crate) fn in_scale(error: Error, scale: Decimals) -> Self {
         match error {
             Error::Payment(error) => of_payment(*error, scale),
+            Error::Shard(error) => of_shard(*error, scale),
+            Error::Move(error) => of_move(*error, scale),
             error => error.into(),
         }
     }
@@ -146,7 +153,8 @@ impl From<Error> for Rejection {
             }
             Error::Terms(error) => of_terms(&error),
             Error::Sealing(error) => of_sealing(&error),
-            Error::Shard(_) if !error.is_transient() => Self::own(NOT_POSSIBLE, error),
+            Error::Shard(error) => of_shard(*error, Decimals(0)),
+            Error::Move(error) => of_move(*error, Decimals(0)),
             _ => Self::own(LEDGER_UNAVAILABLE, error),
         }
     }
@@ -155,6 +163,8 @@ impl From<Error> for Rejection {
 fn of_answer(answer: &ErrorAnswer) -> Rejection {
     // The validator means the gateway's own API key, and not the caller's.
     let code = answer.code.clone().filter(|_| !matches!(answer.status, 401 | 403));
+    // API v1 has no codes.
+    let code = code.or((answer.status == StatusCode::GONE.as_u16()).then_some(ErrorCode::Pruned));
     let Some(code) = code else { return Rejection::own(LEDGER_UNAVAILABLE, answer) };
     let mut rejection = Rejection::new(code, answer.detail.as_deref().unwrap_or_default());
     rejection.0.status = answer.status;
@@ -186,6 +196,12 @@ fn of_payment(error: PaymentError, scale: Decimals) -> Rejection {
             Rejection::own(INSUFFICIENT_FUNDS, detail).in_field("amount")
         }
         Payment::IdempotencyKeyUsed { id, .. } => key_used(id, &detail),
+        Payment::IdempotencyKeyClosed(id) => {
+            let mut rejection =
+                Rejection::own(IDEMPOTENCY_KEY_CLOSED, detail).in_field(IDEMPOTENCY_KEY);
+            rejection.0.id = Some(id);
+            rejection
+        }
         Payment::Invalid(refusal, code) => {
             let mut rejection = Rejection::new(code, refusal.detail());
             if let Refusal::Rule { field, .. } = &refusal {
@@ -203,7 +219,36 @@ fn of_payment(error: PaymentError, scale: Decimals) -> Rejection {
         Payment::MergeFailed(Error::OutcomeUnknown { .. }) | Payment::Contended(_) => {
             Rejection::own(LEDGER_UNAVAILABLE, detail)
         }
+        Payment::RequestEnded | Payment::KeyUnread(_) => Rejection::own(LEDGER_UNAVAILABLE, detail),
         Payment::MergeFailed(cause) | Payment::HeightUnknown(cause) => cause.into(),
+        _ => Rejection::own(NOT_POSSIBLE, detail),
+    }
+}
+
+fn of_shard(error: ShardError, scale: Decimals) -> Rejection {
+    let detail = error.to_string();
+    match error {
+        ShardError::Unavailable(_, cause) if cause.is_transient() => {
+            Rejection::own(LEDGER_UNAVAILABLE, detail)
+        }
+        ShardError::Unavailable(_, cause) => Rejection::in_scale(cause, scale),
+        ShardError::ClassBehind(..) => Rejection::own(LEDGER_UNAVAILABLE, detail),
+        ShardError::KeyUsed(_) => {
+            Rejection::new(ErrorCode::IdempotencyKeyUsed, detail).in_field(IDEMPOTENCY_KEY)
+        }
+        _ => Rejection::own(NOT_POSSIBLE, detail),
+    }
+}
+
+fn of_move(error: MoveError, scale: Decimals) -> Rejection {
+    let detail = error.to_string();
+    match error {
+        // A move of the payer's shares to its own key does not change who owns what.
+        MoveError::BeforePayment(Error::OutcomeUnknown { .. } | Error::Move(_))
+        | MoveError::Tally(_)
+        | MoveError::DestinationAhead(_) => Rejection::own(LEDGER_UNAVAILABLE, detail),
+        MoveError::BeforePayment(cause) => Rejection::in_scale(cause, scale),
+        error if error.is_unfinished() => Rejection::unknown(ErrorCode::NoQuorum, None, &detail),
         _ => Rejection::own(NOT_POSSIBLE, detail),
     }
 }
@@ -211,7 +256,7 @@ fn of_payment(error: PaymentError, scale: Decimals) -> Rejection {
 /// The key belongs to a transaction of another request.
 fn key_used(id: TransactionId, detail: &str) -> Rejection {
     let mut rejection =
-        Rejection::new(ErrorCode::IdempotencyKeyUsed, detail).in_field("Idempotency-Key");
+        Rejection::new(ErrorCode::IdempotencyKeyUsed, detail).in_field(IDEMPOTENCY_KEY);
     rejection.0.id = Some(id);
     rejection
 }
@@ -253,6 +298,12 @@ fn of_sealing(error: &SealingError) -> Rejection {
         SealingError::NoReaderKey(_) => {
             let detail =
                 format!("{error}: an account does so by POST /v1/accounts/NAME/reader-key");
+            Rejection::own(NOT_POSSIBLE, detail).in_field("seal")
+        }
+        SealingError::KeyUnreadable(_) => {
+            let detail = format!(
+                "{error}. An account publishes it again by POST /v1/accounts/NAME/reader-key"
+            );
             Rejection::own(NOT_POSSIBLE, detail).in_field("seal")
         }
         SealingError::Misspelled(field, _) | SealingError::NoObject(field, _) => {

@@ -8,20 +8,44 @@ use axum::{
     response::Response,
 };
 use cairn_api_types::{
-    Problem, Report,
+    Output, Problem, Report,
     lookup::{LOOKUP_MAX, Lookup, LookupResult},
 };
 use cairn_ledger::{
+    block::Place,
     idempotency::IdempotencyKey,
-    ids::{Height, TransactionId},
+    ids::{Height, OutputReference, TransactionId},
+    limits::OUTPUTS_MAX,
+    rules::{OutputState, Reads},
 };
-use cairn_query::{Query, StoreError};
+use cairn_query::{Query, StoreError, UnspentOutput};
+use serde::Serialize;
+use utoipa::ToSchema;
 
 use super::{openapi::CommonFailures, parameters::QueryParameters, respond};
 use crate::{Api, ApiState, body::require_json, error::ApiError, with_height};
 
 /// Maximum size of a body in bytes.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
+
+/// An answer gets no further transaction once it has so many bytes of them.
+const SHOWN_BYTES_MAX: usize = 4 << 20;
+
+/// What an output counts for in that limit, without its owners and for each of them.
+const OUTPUT_PART_BYTES: usize = 256;
+
+/// So many outputs of a pruned transaction are read at first. Most have fewer.
+const OUTPUTS_USUAL: usize = 4;
+
+/// The result of a lookup.
+#[derive(Serialize, ToSchema)]
+struct LookupAnswer {
+    #[serde(flatten)]
+    result: LookupResult,
+    /// With `transactions=true`: the unspent outputs of those transactions that this node has pruned.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pruned_outputs: Vec<Output>,
+}
 
 /// Look up many transactions
 ///
@@ -31,9 +55,10 @@ const BODY_BYTES_MAX: usize = 1024 * 1024;
     path = "/api/v2/lookups",
     operation_id = "look_up_transactions",
     tag = "transactions",
+    params(("transactions" = Option<bool>, Query, description = "With `true` the reports have their transactions, in order, until these make 4 MiB. Ask again for the rest")),
     request_body = Lookup,
     responses(
-        (status = 200, description = "Their ids and blocks", body = LookupResult),
+        (status = 200, description = "Their ids and blocks", body = LookupAnswer),
         (status = 413, description = "The body is larger than 1 MiB (`BODY_TOO_LARGE`)", body = Problem, content_type = "application/problem+json"),
         (status = 415, description = "The body is not `application/json` (`MEDIA_TYPE`)", body = Problem, content_type = "application/problem+json"),
         CommonFailures
@@ -44,13 +69,17 @@ pub(super) async fn many(State(api): ApiState, request: Request) -> Response {
 }
 
 async fn look_up_transactions(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, request.uri(), &["transactions"]).await?;
+    let with_transactions = parameters.boolean("transactions")? == Some(true);
     require_json(request.headers())?;
     let body = api.body(request, BODY_BYTES_MAX).await?;
     let lookup = parse_lookup(&body.bytes)?;
     let as_of = api.latest_height();
-    let result = api.read_blocking(move |query| Ok(look_up(query, &lookup, as_of)?)).await?;
-    Ok(with_height(as_of, Json(result)))
+    let reading = api.read_blocking(move |query| {
+        let room = if with_transactions { SHOWN_BYTES_MAX } else { 0 };
+        Ok(Reader { query, as_of, room, pruned_outputs: Vec::new() }.look_up(&lookup)?)
+    });
+    Ok(with_height(as_of, Json(reading.await?)))
 }
 
 fn parse_lookup(body: &[u8]) -> Result<Lookup, ApiError> {
@@ -66,34 +95,74 @@ fn parse_lookup(body: &[u8]) -> Result<Lookup, ApiError> {
     Ok(lookup)
 }
 
-fn look_up(query: &Query, lookup: &Lookup, as_of: Height) -> Result<LookupResult, StoreError> {
-    let mut reports_by_id = Vec::with_capacity(lookup.ids.len());
-    for id in &lookup.ids {
-        reports_by_id.push(report_if_committed(query, *id, as_of)?);
-    }
-    // The state has a row for each used key. The transaction that has used the key counts as the row's spender.
-    let rows = lookup
-        .idempotency_keys
-        .iter()
-        .map(|key| IdempotencyKey { payer: key.payer, hash: key.key }.row());
-    let mut reports_by_key = Vec::with_capacity(lookup.idempotency_keys.len());
-    for spender in query.spenders(rows.collect(), as_of)? {
-        let report = match spender {
-            Some(id) => report_if_committed(query, id, as_of)?,
-            None => None,
-        };
-        reports_by_key.push(report);
-    }
-    Ok(LookupResult { ids: reports_by_id, idempotency_keys: reports_by_key, as_of })
+/// Reads one answer.
+struct Reader<'a> {
+    query: &'a Query,
+    as_of: Height,
+    /// The bytes that are left for transactions.
+    room: usize,
+    pruned_outputs: Vec<Output>,
 }
 
-fn report_if_committed(
-    query: &Query,
-    id: TransactionId,
-    as_of: Height,
-) -> Result<Option<Report>, StoreError> {
-    let Some(place) = query.committed_at(&id, as_of)? else { return Ok(None) };
-    // Ignore errors: a pruned or damaged block does not change that the transaction is committed.
-    let erased = query.body_of(place).and_then(|bytes| query.erasure_of(&bytes)).unwrap_or(None);
-    Ok(Some(Report { erased, ..Report::committed(id, place, as_of) }))
+impl Reader<'_> {
+    fn look_up(mut self, lookup: &Lookup) -> Result<LookupAnswer, StoreError> {
+        let as_of = self.as_of;
+        let mut reports_by_id = Vec::with_capacity(lookup.ids.len());
+        for id in &lookup.ids {
+            reports_by_id.push(self.report_if_committed(*id)?);
+        }
+        // The state has a row for each used key. The transaction that has used the key counts as the row's spender.
+        let rows = lookup
+            .idempotency_keys
+            .iter()
+            .map(|key| IdempotencyKey { payer: key.payer, hash: key.key }.row());
+        let mut reports_by_key = Vec::with_capacity(lookup.idempotency_keys.len());
+        for spender in self.query.spenders(rows.collect(), as_of)? {
+            let report = match spender {
+                Some(id) => self.report_if_committed(id)?,
+                None => None,
+            };
+            reports_by_key.push(report);
+        }
+        let result = LookupResult { ids: reports_by_id, idempotency_keys: reports_by_key, as_of };
+        Ok(LookupAnswer { result, pruned_outputs: self.pruned_outputs })
+    }
+
+    fn report_if_committed(&mut self, id: TransactionId) -> Result<Option<Report>, StoreError> {
+        let Some(place) = self.query.committed_at(&id, self.as_of)? else { return Ok(None) };
+        let mut report = Report::committed(id, place, self.as_of);
+        // Ignore errors: a pruned or damaged block does not change that the transaction is committed.
+        if let Ok(bytes) = self.query.body_of(place) {
+            report.erased = self.query.erasure_of(&bytes).unwrap_or(None);
+            if self.room > 0 {
+                self.room = self.room.saturating_sub(bytes.len());
+                report.transaction = serde_json::from_slice(&bytes).ok();
+            }
+        } else if self.room > 0 && place.height <= self.query.pruned_to() {
+            self.add_pruned_outputs(id, place)?;
+        }
+        Ok(Some(report))
+    }
+
+    fn add_pruned_outputs(&mut self, id: TransactionId, place: Place) -> Result<(), StoreError> {
+        for indexes in [0..OUTPUTS_USUAL, OUTPUTS_USUAL..OUTPUTS_MAX] {
+            let outputs =
+                indexes.map(|index| OutputReference { transaction: id, index: index as u32 });
+            let reads = Reads { transactions: Vec::new(), outputs: outputs.collect() };
+            let view = self.query.visible_store().view(&reads)?;
+            for at in reads.outputs {
+                match view.outputs.get(&at) {
+                    Some(OutputState::Unspent(row)) => {
+                        let bytes = OUTPUT_PART_BYTES * (1 + row.owners.len());
+                        self.room = self.room.saturating_sub(bytes);
+                        let unspent = UnspentOutput { place, at, row: row.clone() };
+                        self.pruned_outputs.push(self.query.pruned_output(&unspent)?);
+                    }
+                    Some(OutputState::Spent(_)) => {}
+                    Some(OutputState::Unknown) | None => return Ok(()),
+                }
+            }
+        }
+        Ok(())
+    }
 }

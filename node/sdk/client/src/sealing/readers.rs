@@ -81,8 +81,8 @@ impl Client {
         self.publish_at(&next, key, reader)
     }
 
-    /// Publishes a key whose secret the caller keeps, unless the reader has one. Returns the reader's newest key, which
-    /// may be another.
+    /// Publishes a key whose secret the caller keeps, unless the reader has one that is neither pruned nor erased.
+    /// Returns the reader's newest key, which may be another.
     pub fn publish_first_reader_key(
         &self,
         reader: &SigningKey,
@@ -91,8 +91,7 @@ impl Client {
         let (entries, next) = self.first_shard().entries(reader.public())?;
         match entries.last() {
             Some(Entry::Key(current)) => Ok(*current),
-            Some(_) => Err(SealingError::KeyUnreadable(reader.public()).into()),
-            None => self.publish_at(&next, key, reader),
+            Some(_) | None => self.publish_at(&next, key, reader),
         }
     }
 

@@ -12,7 +12,7 @@ use super::{Protection, Salting};
 use crate::{
     Client, Fault, Height, PaymentError, Prepared, PublicKey, Query, Result, SigningKey,
     TransactionId,
-    http::BodyKind,
+    http::{BodyKind, Response},
     idempotency::Earlier,
     terms::{terms_in, text_of, value_of},
 };
@@ -146,9 +146,24 @@ impl Client {
     }
 
     pub(crate) fn look_up(&self, asked: &Lookup) -> Result<LookupResult> {
+        self.lookup_result(asked, &self.post_lookup(asked, Query::new())?)
+    }
+
+    /// A lookup changes nothing, so it passes over a validator that cannot serve it, as a read does.
+    pub(crate) fn post_lookup(&self, asked: &Lookup, query: Query) -> Result<Response> {
         let body = serde_json::to_vec(asked).expect("it has only texts");
-        let path = format!("/api/v2/lookups?min_height={}", self.seen_height());
-        let answer = self.post(&path, BodyKind::Json, &body)?.success()?;
+        let path = format!("/api/v2/lookups{}", query.parameter("min_height", self.seen_height()));
+        let mut answer = self.post(&path, BodyKind::Json, &body)?;
+        for _ in 1..self.urls().len() {
+            if answer.is_unavailable() {
+                self.fail_over(answer.at);
+                answer = self.post(&path, BodyKind::Json, &body)?;
+            }
+        }
+        answer.success()
+    }
+
+    pub(crate) fn lookup_result(&self, asked: &Lookup, answer: &Response) -> Result<LookupResult> {
         let found: LookupResult = answer.json()?;
         let counts = [
             (asked.ids.len(), found.ids.len()),

@@ -1,21 +1,30 @@
 //! Recognises a request that the ledger has already.
 //!
 //! Each transaction has a keyed hash of the caller's request in its term `idempotency`. So a repetition is recognised
-//! whatever has changed in the ledger since, and nobody else can test a guess at the request.
+//! whatever has changed in the ledger since, and nobody else can test a guess at the request. An erasure
+//! and pruning remove that hash, and `remains` then compares what is left.
+
+mod remains;
+pub(super) mod uses;
+
+use std::sync::Arc;
 
 use cairn_ledger::{idempotency::IdempotencyKey, ids::Hash};
 use ring::hmac;
+use sha2::{Digest, Sha256};
 
-use super::WriteRequest;
+use self::uses::{KeyUse, WantedKey};
+use super::{Change, Step, WriteRequest};
 use crate::{
-    Client, Create, Difference, Height, Result, Sent, SigningKey, Transfer, idempotency::Earlier,
-    terms::value_of,
+    Client, Create, Height, Parsed, PublicKey, Result, Sent, SigningKey, Transfer, terms::value_of,
 };
 
 /// An idempotency key, and the request for which it stands.
 #[derive(Clone, Debug)]
 pub struct NamedRequest {
     key: String,
+    /// The texts under which the ledger may have the request, in the order in which they count. `key` is among them.
+    spellings: Vec<String>,
     request: String,
 }
 
@@ -30,7 +39,36 @@ pub(crate) struct Term {
 impl NamedRequest {
     /// `key` is as in [`Transfer::idempotency_key`]. `request` is any text that only a repetition has too.
     pub fn new(key: impl Into<String>, request: impl Into<String>) -> Self {
-        Self { key: key.into(), request: request.into() }
+        let key = key.into();
+        Self { spellings: vec![key.clone()], key, request: request.into() }
+    }
+
+    /// Makes these texts one with its key. The first text that is used counts, and a new write has the key itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn spelled(self, mut spellings: Vec<String>) -> Self {
+        if !spellings.contains(&self.key) {
+            spellings.push(self.key.clone());
+        }
+        Self { spellings, ..self }
+    }
+
+    pub(crate) fn key(&self) -> &str {
+        &self.key
+    }
+
+    /// Its key in each spelling, for a payer's first step.
+    pub(super) fn wanted_keys(&self, payer: PublicKey) -> impl Iterator<Item = WantedKey> {
+        self.spellings.iter().map(move |text| self.wanted(IdempotencyKey::of_text(payer, text)))
+    }
+
+    fn wanted(&self, key: IdempotencyKey) -> WantedKey {
+        WantedKey { key, closing_mark: self.closing_mark(key.payer) }
+    }
+
+    /// The key that only a closing uses.
+    pub(super) fn closing_mark(&self, payer: PublicKey) -> IdempotencyKey {
+        IdempotencyKey::of_text(payer, &format!("{}\0closed", self.key))
     }
 
     /// The hash of the request for one idempotency key, keyed with the secret of its payer.
@@ -69,60 +107,209 @@ impl WriteRequest {
     /// The first step of each signer has the key itself, so the ledger also notices a request that has the same signers
     /// in another order.
     pub(crate) fn terms(&self) -> Vec<Option<Term>> {
-        let mut terms: Vec<Option<Term>> = Vec::new();
-        for step in &self.steps {
-            let name = self.name.as_ref().filter(|_| !step.has_own_key());
-            let payer = step.payer().public();
-            let before = terms.iter().flatten().filter(|term| term.key.payer == payer).count();
-            terms.push(name.map(|name| {
-                let key = match before {
-                    0 => IdempotencyKey::of_text(payer, &name.key),
-                    _ => IdempotencyKey::of_text(payer, &format!("{}\0write {before}", name.key)),
-                };
-                Term { key, request: name.hash_for(&key, step.payer()) }
-            }));
+        let Some(name) = &self.name else { return vec![None; self.steps.len()] };
+        let mut terms = vec![None; self.steps.len()];
+        for (at, key) in self.keys(&name.key) {
+            terms[at] = Some(Term { key, request: name.hash_for(&key, self.steps[at].payer()) });
         }
         terms
     }
-}
 
-impl NamedRequest {
-    pub(crate) fn key(&self) -> &str {
-        &self.key
+    /// The index and the idempotency key of each step without a key of its own, for one spelling.
+    fn keys(&self, text: &str) -> Vec<(usize, IdempotencyKey)> {
+        let mut keys: Vec<(usize, IdempotencyKey)> = Vec::new();
+        for (at, step) in self.steps.iter().enumerate().filter(|(_, step)| !step.has_own_key()) {
+            let payer = step.payer().public();
+            let before = keys.iter().filter(|(_, key)| key.payer == payer).count();
+            keys.push((at, step_key(payer, text, before)));
+        }
+        keys
     }
 }
 
+/// The key of the step that comes after so many others of its payer.
+pub(super) fn step_key(payer: PublicKey, text: &str, before: usize) -> IdempotencyKey {
+    match before {
+        0 => IdempotencyKey::of_text(payer, text),
+        _ => IdempotencyKey::of_text(payer, &format!("{text}\0write {before}")),
+    }
+}
+
+/// A step whose idempotency key is used.
+struct UsedStep {
+    at: usize,
+    key: IdempotencyKey,
+    key_use: KeyUse,
+}
+
 impl Client {
-    /// For each request, the transactions of its steps with a term, if the ledger has them at `min_height` or later. The
-    /// outer error is one that every request would get.
+    /// For each request, the transaction of each of its steps, if the ledger has them at `min_height` or later. The outer
+    /// error is one that every request would get. Unused keys take one request for each 1,000 steps.
+    ///
+    /// A step with a key of its own is found as a member of the group, and after pruning the error says that it cannot
+    /// be. A request that has only such steps, or no name, is never found.
     pub(crate) fn repetitions(
         &self,
         requests: &[&WriteRequest],
         min_height: Height,
     ) -> Result<Vec<Result<Option<Vec<Sent>>>>> {
-        Ok(requests.iter().map(|request| self.repetition(request, min_height)).collect())
-    }
-
-    fn repetition(&self, request: &WriteRequest, min_height: Height) -> Result<Option<Vec<Sent>>> {
-        let terms = Vec::from_iter(request.terms().into_iter().flatten());
-        let mut found = Vec::new();
-        for term in &terms {
-            let Some(earlier) = Earlier::find(self, &term.key, min_height)? else { continue };
-            if !term.is_in(&earlier) {
-                return Err(earlier.differs(Difference::Request));
+        let mut wanted = Vec::new();
+        // For each request and spelling, the keys of the steps.
+        let mut layouts = Vec::new();
+        for request in requests {
+            let mut layout = Vec::new();
+            if let Some(name) = &request.name {
+                layout.extend(name.spellings.iter().map(|text| request.keys(text)));
+                wanted.extend(layout.iter().flatten().map(|(_, key)| name.wanted(*key)));
             }
-            found.push(earlier.sent);
+            layouts.push(layout);
         }
-        // A group that was committed during these reads is found whole after the next attempt.
-        Ok(Some(found).filter(|sent| !sent.is_empty() && sent.len() == terms.len()))
+        let mut uses = self.key_uses(&wanted, min_height)?.into_iter();
+        let mut outcomes = Vec::new();
+        for (request, layout) in requests.iter().zip(layouts) {
+            let used_steps = |keys: Vec<(usize, IdempotencyKey)>| -> Result<Vec<UsedStep>> {
+                let own = Vec::from_iter(uses.by_ref().take(keys.len()));
+                let mut used = Vec::new();
+                for ((at, key), key_use) in keys.into_iter().zip(own) {
+                    used.extend(key_use?.map(|key_use| UsedStep { at, key, key_use }));
+                }
+                Ok(used)
+            };
+            let spellings = Vec::from_iter(layout.into_iter().map(used_steps));
+            let first = spellings.into_iter().find(|used| !used.as_ref().is_ok_and(Vec::is_empty));
+            outcomes.push(first.map(|used| self.repetition(request, &used?)).transpose());
+        }
+        Ok(outcomes)
     }
 
-    /// Those of these committed transactions that few requests can read. The caller reads the others one by one.
-    pub(crate) fn transactions_in_bulk(
+    /// The transactions of a request whose steps are not known any more. `signers` are all keys that may have signed it.
+    /// After pruning nothing is compared, and only the transactions that have the key are found: see [`Sent::is_pruned`].
+    ///
+    /// # Errors
+    /// [`crate::PaymentError::IdempotencyKeyUsed`] also if the transactions are erased, because any request would fit them.
+    #[doc(hidden)]
+    pub fn first_result(
         &self,
-        _ids: &[crate::TransactionId],
-    ) -> std::collections::HashMap<crate::TransactionId, crate::Parsed> {
-        std::collections::HashMap::new()
+        name: &NamedRequest,
+        signers: &[Arc<SigningKey>],
+    ) -> Result<Option<Vec<Sent>>> {
+        let payers = Vec::from_iter(signers.iter().map(|signer| signer.public()));
+        let mut wanted = Vec::new();
+        for text in &name.spellings {
+            wanted.extend(payers.iter().map(|payer| name.wanted(step_key(*payer, text, 0))));
+        }
+        let uses = self.key_uses(&wanted, self.current_height()?)?;
+        for (at, key_use) in uses.into_iter().enumerate() {
+            let Some(key_use) = key_use? else { continue };
+            let hash = name.hash_for(&wanted[at].key, &signers[at % signers.len()]);
+            return match &key_use {
+                KeyUse::Stored(earlier) if has_request(&earlier.transaction, &hash) => {
+                    self.whole_result(name, &payers, &key_use).map(Some)
+                }
+                KeyUse::Pruned(_) => self.whole_result(name, &payers, &key_use).map(Some),
+                KeyUse::Stored(_) | KeyUse::Closed(_) => Err(key_use.error()),
+            };
+        }
+        Ok(None)
+    }
+
+    /// A transaction with the other members of its group. Of a pruned group only those of `payers` are found.
+    pub(super) fn whole_result(
+        &self,
+        name: &NamedRequest,
+        payers: &[PublicKey],
+        key_use: &KeyUse,
+    ) -> Result<Vec<Sent>> {
+        match key_use {
+            KeyUse::Stored(earlier) => {
+                Ok(self.group_of(earlier)?.into_iter().map(|member| member.sent).collect())
+            }
+            KeyUse::Pruned(pruned) => self.pruned_group(pruned, name, payers),
+            KeyUse::Closed(_) => Err(key_use.error()),
+        }
+    }
+
+    /// Fails unless the transactions that have the keys of a request were made for it.
+    fn repetition(&self, request: &WriteRequest, used: &[UsedStep]) -> Result<Vec<Sent>> {
+        let WriteRequest { steps, name, .. } = request;
+        let name = name.as_ref().expect("only a name gives keys");
+        let mut is_proven = false;
+        let mut all_sent = Vec::new();
+        for UsedStep { at, key, key_use } in used {
+            let step = &steps[*at];
+            let sent = match key_use {
+                KeyUse::Stored(earlier) if earlier.transaction.mark().is_some() => {
+                    step.fits_erased(self, &earlier.transaction).then_some(earlier.sent)
+                }
+                KeyUse::Stored(earlier) => {
+                    is_proven = true;
+                    let hash = name.hash_for(key, step.payer());
+                    has_request(&earlier.transaction, &hash).then_some(earlier.sent)
+                }
+                KeyUse::Pruned(pruned) => step.as_pruned(self, pruned)?,
+                KeyUse::Closed(_) => None,
+            };
+            all_sent.push(sent.ok_or_else(|| key_use.error())?);
+        }
+        let first = &used[0].key_use;
+        let is_whole = all_sent.len() == steps.len();
+        if is_whole && (is_proven || are_one_group(used)) {
+            return Ok(all_sent);
+        }
+        let KeyUse::Stored(earlier) = first else {
+            let keyed = steps.iter().filter(|step| !step.has_own_key()).count();
+            if !is_whole && used.len() == keyed {
+                // Only the pruned block names the other members, and reading it gives the error that says so.
+                self.transaction(&first.id())?;
+            }
+            return Err(first.error());
+        };
+        let members = self.group_of(earlier)?;
+        let is_same = if is_proven {
+            members.len() >= steps.iter().filter(|step| !step.may_be_left_out()).count()
+        } else {
+            let mut pairs = steps.iter().zip(&members);
+            members.len() == steps.len()
+                && pairs.all(|(step, member)| step.fits_erased(self, &member.transaction))
+        };
+        if !is_same {
+            return Err(first.error());
+        }
+        Ok(members.into_iter().map(|member| member.sent).collect())
+    }
+}
+
+/// Whether the transactions of all steps of a request were committed together, in that order and without others.
+fn are_one_group(used: &[UsedStep]) -> bool {
+    let first = used[0].key_use.place();
+    used.iter().all(|UsedStep { at, key_use, .. }| {
+        let place = key_use.place();
+        let has_size = match key_use {
+            KeyUse::Stored(earlier) => {
+                let member = earlier.transaction.group();
+                member.map_or((0, 1), |member| (member.index, member.size)) == (*at, used.len())
+            }
+            KeyUse::Pruned(_) | KeyUse::Closed(_) => true,
+        };
+        has_size
+            && place.height == first.height
+            && place.index == first.index.saturating_add(*at as u32)
+    })
+}
+
+impl Step {
+    /// Whether it can succeed without a transaction.
+    fn may_be_left_out(&self) -> bool {
+        matches!(self.change, Change::Freeze { otherwise: None, .. })
+    }
+}
+
+impl Sent {
+    /// Whether it is the result of a repetition whose block is pruned. That request was compared only with the state, so
+    /// it may differ from the first one. It has no `index`, and its `asset` is the default if nothing shows it any more.
+    #[doc(hidden)]
+    pub fn is_pruned(&self) -> bool {
+        self.resubmitted && self.height.is_some() && self.index.is_none()
     }
 }
 
@@ -130,13 +317,12 @@ impl Term {
     pub(crate) fn add_to(&self, metadata: &str) -> String {
         self.key.add_with(Some(&self.request), metadata)
     }
+}
 
-    /// An erasure removes the hash, so an erased transaction counts for every request.
-    fn is_in(&self, earlier: &Earlier) -> bool {
-        let own = format!(r#"{{"metadata":{}}}"#, self.add_to("null"));
-        let found = request_in(&String::from_utf8_lossy(earlier.transaction.bytes()));
-        earlier.transaction.mark().is_some() || found.is_some() && found == request_in(&own)
-    }
+/// Whether the term `idempotency` of a transaction was made with this [`Term::request`].
+fn has_request(transaction: &Parsed, request: &str) -> bool {
+    let found = request_in(&String::from_utf8_lossy(transaction.bytes()));
+    found == Some(Hash(Sha256::digest(request).into()).to_string())
 }
 
 /// A secret that is the same for a key in a file and in a signer: the seed that [`SigningKey::external`] derives.
