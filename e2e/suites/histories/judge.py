@@ -25,7 +25,8 @@ from workload import ACCOUNTS, ASSETS, QUIET_ASSET, QUIET_RECORD, READ_ROUTES, R
 SEED = int(os.environ.get("SEED", random.randrange(10**6)))
 ROUNDS = int(os.environ.get("ROUNDS", "1"))
 CLIENTS = 10
-# The clients go on until so many operations of each kind have succeeded, and an update has met a conflict.
+# The clients go on until so many operations of each kind have succeeded, an update has met a conflict, and
+# closings have found both a paid key and an unused one.
 SUCCESSES_MIN = 30
 KINDS = [
     *(("read", route) for route in READ_ROUTES),
@@ -60,7 +61,9 @@ def record(history: History, results: Path) -> None:
 def has_enough(history: History) -> bool:
     successes = count_successes(history)
     has_conflict = bool(history.select(lambda operation: operation.is_conflict))
-    return has_conflict and all(successes[kind] >= SUCCESSES_MIN for kind in KINDS)
+    closings = history.select(lambda operation: operation.name == "close" and operation.has_succeeded)
+    has_both_ends = len({"closed" in (closing.output or {}) for closing in closings}) == 2
+    return has_conflict and has_both_ends and all(successes[kind] >= SUCCESSES_MIN for kind in KINDS)
 
 
 def count_successes(history: History) -> Counter[tuple[str, str]]:
@@ -102,7 +105,8 @@ def check(results: Path, name: str, operations: list[Operation]) -> dict[str, st
     path = results / f"{name}.jsonl"
     save(path, operations)
     verdicts: dict[str, str] = json.loads(subprocess.check_output([results / "checker", path]))
-    print(f"{name}: {len(operations)} operations, {verdicts}")
+    shown = {name: verdict for name, verdict in verdicts.items() if verdict != "Ok" or not name.startswith("key-")}
+    print(f"{name}: {len(operations)} operations, {shown}, and {len(verdicts) - len(shown)} keys are Ok")
     return verdicts
 
 

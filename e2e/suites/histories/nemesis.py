@@ -77,12 +77,13 @@ class Nemesis:
             self._wait_for_writes()
 
     def pause_gateway(self) -> None:
-        """One payment times out, and is not repeated. The gateway finds it in its socket when it goes on."""
+        """Two payments time out, and the key of one is closed. The gateway finds them in its socket when it goes on."""
         gateway = self.random.choice(self.world.gateways)
         with paused(gateway):
             self.client.transfer(
                 self.random.choice(ASSETS), "ann", "bob", 10_000, "gateway", gateway.port, repeats=False
             )
+            self.client.give_up_transfer(self.random.choice(ASSETS), "ann", "bob", 10_001, gateway.port)
             self._wait_for_writes()
 
     def pause_quorum(self) -> None:

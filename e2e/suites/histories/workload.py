@@ -2,6 +2,8 @@
 
 To add an operation, give `Client` a method that records it, call that in `Client.step`, and give it a meaning in
 `steps` of checker/model.go.
+
+A key that is closed is an object of its own, whose operations are its closings and the attempts of its payment.
 """
 
 import http.client
@@ -12,7 +14,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from functools import partial
 
@@ -45,6 +47,8 @@ READ_ROUTES = ("gateway", "current", "min_height", "plain")
 # The timeout of a read, and of the first attempt of a write. It doubles with each attempt, for slow machines.
 TIMEOUT_S = 3.0
 TIMEOUT_MAX_S = 24.0
+# After these a caller gives up a payment: before the gateway has signed, while it waits for a block, or after that.
+IMPATIENT_TIMEOUTS_S = (0.001, 0.01, 0.05, TIMEOUT_S)
 # The pause after an operation or a failed attempt, which leaves the processor to the servers.
 PAUSE_S = 0.05
 
@@ -121,7 +125,7 @@ class Client:
 
     def step(self) -> None:
         choose = self.random.choice
-        match self.random.choices(("record", "balance", "update", "transfer"), (4, 4, 2, 2))[0]:
+        match self.random.choices(("record", "balance", "update", "transfer", "close"), (4, 4, 2, 2, 1))[0]:
             case "record":
                 self.read_record(choose(RECORDS), choose(READ_ROUTES))
             case "balance":
@@ -135,6 +139,9 @@ class Client:
                 payer, payee = self.random.sample(ACCOUNTS, 2)
                 amount = self.random.randrange(1, 10_000)
                 self.transfer(choose(ASSETS), payer, payee, amount, choose(("gateway", "validator")))
+            case "close":
+                payer, payee = self.random.sample(ACCOUNTS, 2)
+                self.give_up_transfer(choose(ASSETS), payer, payee, self.random.randrange(1, 10_000))
 
     def read_record(self, record: str, route: str, port: int | None = None) -> Fields | None:
         def parse(body: Json) -> Fields:
@@ -172,6 +179,37 @@ class Client:
             attempt = partial(self._run_command, port, ["asset", "transfer", *flags])
         operation = Operation(self.number, asset, "transfer", route, {payer: -amount, payee: amount})
         self._write(operation, attempt, repeats)
+
+    def give_up_transfer(self, asset: str, payer: str, payee: str, amount: int, port: int | None = None) -> None:
+        """Attempts a payment, perhaps without waiting for it, closes its key, and attempts it again.
+
+        The closing says whether the payment was made. If it was not, the balances must never show it.
+        """
+        history, key = self.world.history, f"key-{next(self.world.numbers)}"
+        body = {"asset": self.world.ids[asset], "from": payer, "to": payee, "amount": str(amount)}
+        payment = history.begin(Operation(self.number, asset, "transfer", "closing", {payer: -amount, payee: amount}))
+
+        def pay(port: int | None, timeout: float) -> None:
+            attempt = history.begin(Operation(self.number, key, "pay", "gateway"))
+            headers = {"Idempotency-Key": key}
+            with suppress(NoOutcome):
+                answer = ask(port or self._any_gateway(), "POST", "/v1/transfers", (200, 409), body, headers, timeout)
+                if answer.status == 200 or answer.json["code"] == "IDEMPOTENCY_KEY_CLOSED":
+                    history.end(attempt, final_key(answer.json if answer.status == 200 else None))
+
+        def close(_: str, timeout: float) -> Outcome:
+            others = [gateway.port for gateway in self.world.gateways if gateway.port != port]
+            path = f"/v1/accounts/{payer}/closed-keys"
+            answer = ask(self.random.choice(others), "POST", path, (200,), {"key": key}, timeout=timeout).json
+            written = None if answer["closed"] else answer["transactions"][0]
+            return Outcome(final_key(written), written["height"] if written else 0)
+
+        pay(port, self.random.choice(IMPATIENT_TIMEOUTS_S))
+        closing = Operation(self.number, key, "close", "gateway")
+        self._write(closing, close)
+        if closing.output is not None:
+            history.end(payment, {"closed": 1} if "closed" in closing.output else {})
+            pay(None, TIMEOUT_S)
 
     def _read(
         self, name: str, route: str, port: int | None, path: str, parse: Callable[[Json], Fields], absent: Fields
@@ -243,6 +281,13 @@ class Client:
 
     def _any_validator(self) -> int:
         return self.random.choice(self.world.ledger.ports)
+
+
+def final_key(written: Json | None) -> Fields:
+    """The state of a key. A part of the id stands for the transaction of its payment."""
+    if written is None:
+        return {"closed": 1}
+    return {"transaction": int(written["transaction_id"][:15], 16), "height": written["height"]}
 
 
 def ask(

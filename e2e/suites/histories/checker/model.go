@@ -14,7 +14,7 @@ type Fields map[string]int64
 // Operation is one line of a history.
 type Operation struct {
 	Client int
-	// Object names a record or an asset. Each is checked alone, because linearizability is local.
+	// Object names a record, an asset or an idempotency key. Each is checked alone, because linearizability is local.
 	Object string
 	Name   string
 	Route  string
@@ -50,8 +50,29 @@ var steps = map[string]step{
 		}
 		return isLatest, Fields{"revision": state["revision"] + 1, "value": operation.Input["value"]}
 	},
-	// The input has the change of each balance.
+	// An attempt of the payment of a key. The output has its transaction, or says that the key is closed. An attempt
+	// without an outcome may have paid, and the next output then names the transaction.
+	"pay": func(state Fields, operation Operation) (bool, Fields) {
+		if state == nil && operation.Output["closed"] == 1 {
+			return false, nil
+		}
+		if state == nil {
+			state = paidByUnknown
+		}
+		return agree(state, operation.Output)
+	},
+	// It closes an unused key. The output is as that of a payment.
+	"close": func(state Fields, operation Operation) (bool, Fields) {
+		if state == nil {
+			state = Fields{"closed": 1}
+		}
+		return agree(state, operation.Output)
+	},
+	// The input has the change of each balance. A payment whose key was closed changes nothing.
 	"transfer": func(state Fields, operation Operation) (bool, Fields) {
+		if operation.Output["closed"] == 1 {
+			return true, state
+		}
 		next := Fields{}
 		maps.Copy(next, state)
 		for account, change := range operation.Input {
@@ -62,6 +83,20 @@ var steps = map[string]step{
 		}
 		return true, next
 	},
+}
+
+// paidByUnknown is the state of a key that is paid by a transaction which no output has named yet.
+var paidByUnknown = Fields{"paid": 1}
+
+// agree returns whether a used key can give an output, and its state after that.
+func agree(state, output Fields) (bool, Fields) {
+	if output == nil {
+		return true, state
+	}
+	if maps.Equal(state, paidByUnknown) {
+		return output["closed"] == 0, output
+	}
+	return maps.Equal(state, output), state
 }
 
 // end follows all answers of an object. An operation with an unknown outcome that comes after it never took effect.
