@@ -10,7 +10,19 @@ from pathlib import Path
 
 from waiting import until
 
-from gateways import BASE_PORT, Caller, Json, Ledger, Process, Replica, configure, request, run, scratch, wait_until_ready
+from gateways import (
+    BASE_PORT,
+    Caller,
+    Json,
+    Ledger,
+    Process,
+    Replica,
+    configure,
+    request,
+    run,
+    scratch,
+    wait_until_ready,
+)
 
 ARCHIVE = Path(__file__).parents[3] / "node/tests/released/23286790.tar.gz"
 ARCHIVE_PORT = 17484
@@ -56,7 +68,9 @@ class Keys(Payments):
         cls.released = json.loads((cls.folder / "expected.json").read_text())["gateway"]
         for at in range(len(PORTS)):
             config = cls.folder / f"d/validator-{at}/cairn.toml"
-            moved = re.sub(r":(17\d{3})", lambda port: f":{int(port[1]) - ARCHIVE_PORT + BASE_PORT}", config.read_text())
+            moved = re.sub(
+                r":(17\d{3})", lambda port: f":{int(port[1]) - ARCHIVE_PORT + BASE_PORT}", config.read_text()
+            )
             config.write_text(moved)
             Process(stack, config.with_name("node.log"), "node", f"--config={config}")
         for port in PORTS:

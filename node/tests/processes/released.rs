@@ -292,6 +292,30 @@ fn protocol_4_upgrades_and_its_records_then_take_a_new_column() {
     federation.nothing_alarming();
 }
 
+/// `e2e/suites/gateway/test_keys.py` repeats the requests to its gateway.
+#[test]
+fn protocol_5_opens_whole_and_gives_its_answers() {
+    let mut federation = Federation::stored("released-5", &archive("23286790"));
+    federation.start_all();
+    federation.nodes.iter().for_each(|node| votes_in(5, node));
+    let node = &federation.nodes[0];
+    let shell = Shell::at(&federation.scratch.0, node.api);
+    let expected = expected_in(&shell.home);
+    for id in &ids(&expected["committed"]) {
+        until(&format!("it has {id}"), || node.has(id).then_some(()));
+    }
+    let read =
+        |path: &str| until(path, || Client::new().json(node.api, &format!("/api/v2/{path}")));
+    for (path, then) in expected["answers"].as_object().unwrap() {
+        let now = read(path);
+        assert!(covers(&now, then), "{path}: {now} was {then}");
+    }
+    shell.says(&words("verify receipt receipt-6.json --digest digest.txt --trust trust.json"));
+    shell.says(&words("verify digest digest-early.txt --trust trust.json"));
+    federation.each_commits();
+    federation.nothing_alarming();
+}
+
 /// A running `cairn dev`. Its validators end with it.
 struct Dev(Child);
 
