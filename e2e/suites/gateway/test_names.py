@@ -7,9 +7,11 @@ from pathlib import Path
 
 from waiting import until
 
-from gateways import BASE_PORT, Caller, Json, Ledger, Replica, configure, request, run, wait_until_ready
+from gateways import BASE_PORT, Caller, Json, Ledger, Replica, configure, metric, request, run, wait_until_ready
+from sharded import ShardedLedger, ShardedReplica
 
 PORT = BASE_PORT + 170
+LOOKUPS = 'cairn_http_requests_total{route="v2/lookups"'
 GRANTS = """
 [api.keys]
 file = "api-keys.toml"
@@ -169,12 +171,46 @@ class Names(WithLedger):
             new.post("accounts", {"names": ["treasury", "treasury"]})
         self.assertEqual(names(new), ["treasury"])
 
-    def test_payments_between_known_names_write_no_entry(self) -> None:
-        api = self.serve(configure(self.stack))
+    def test_payments_between_known_names_look_up_none(self) -> None:
+        config = configure(self.stack)
+        api = self.serve(config)
         asset = api.create("treasury", "100")
         pay(api, asset, "treasury", "customers:1")
-        heights = [pay(api, asset, "treasury", "customers:1")["height"] for _ in range(3)]
-        self.assertEqual(heights, list(range(heights[0], heights[0] + 3)))
+        config.write_text(config.read_text().replace("keep_names = true", "keep_names = false"))
+        lookups = []
+        for caller in (api, self.serve(config, 1)):
+            pay(caller, asset, "treasury", "customers:1")
+            before = metric(PORT + 2, LOOKUPS)
+            for _ in range(5):
+                pay(caller, asset, "treasury", "customers:1")
+            lookups.append(metric(PORT + 2, LOOKUPS) - before)
+        self.assertEqual(lookups[0], lookups[1])
+
+    def test_entries_have_the_keys_that_ledgers_know(self) -> None:
+        config = configure(self.stack)
+        config.with_name("gateway.secret").write_text(bytes(range(32)).hex())
+        config.write_text('secret_file = "gateway.secret"\nfingerprint = "6c86c6aac5fb24bc"\nkeep_names = true')
+        api = self.serve(config)
+        for name in ("ann", "treasury"):
+            api.post("accounts", {"names": [name]})
+        terms = self.entries()[0]["metadata"]["$cairn"]
+        self.assertEqual(terms["class"]["name"], "names-8e1d36292fdc3168")
+        key = terms["idempotency"]
+        self.assertEqual(key["payer"], "8Y7dArtRhGJkAd89ZNkJDgDtYkdUqwafd6VUyy9wk8ay")
+        self.assertEqual(key["key"], "8c274a5cc9eaa5ce925c2824c80d46a4e9d04d6f4500f724fbe0fa5504aa56cf")
+
+
+class Shards(WithLedger):
+    def test_names_are_kept_on_the_first_shard(self) -> None:
+        ledger = ShardedLedger(self.stack, PORT - 100)
+        api = Caller(ShardedReplica(self.stack, configure(self.stack), PORT + 10, ledger.list).port)
+        assets = [api.create(f"issuers:{number}", "10") for number in range(4)]
+        for number, asset in enumerate(assets):
+            pay(api, asset, f"issuers:{number}", "ann", "3")
+        self.assertEqual(len(names(api, "prefix=issuers:")), 4)
+        sums = api.get("balances?prefix=issuers:")["items"]
+        self.assertEqual({row["asset_id"]: row["amount"] for row in sums}, dict.fromkeys(assets, "7"))
+        self.assertEqual(sorted(counterparties(api, "ann")), [[f"issuers:{number}"] for number in range(4)])
 
 
 class RestrictedLedger(WithLedger):
@@ -219,7 +255,8 @@ class RestrictedLedger(WithLedger):
         for _ in range(24):
             pay(api, asset, "treasury", "ann")
         backup = self.ledger.folder / "backup"
-        self.assertEqual(run("backup", "create", f"--destination={backup}", f"--admin=127.0.0.1:{PORT + 2}").returncode, 0)
+        created = run("backup", "create", f"--destination={backup}", f"--admin=127.0.0.1:{PORT + 2}")
+        self.assertEqual(created.returncode, 0)
         self.assertEqual(run("backup", "verify", backup).returncode, 0)
         validator = self.ledger.validators[0]
         validator.stop()
