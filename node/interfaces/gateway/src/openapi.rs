@@ -132,6 +132,8 @@ impl Components {
     /// An element of a list of writes.
     fn element(&mut self) -> Value {
         let mut element = self.object(&[members::IDEMPOTENCY_KEY]);
+        // OpenAPI 3.0 allows no empty list there.
+        element.as_object_mut().and_then(|element| element.remove("required"));
         element["description"] = "One write: exactly one of the members that are objects".into();
         for member in members::all() {
             let object = self.object(&member.fields);
@@ -150,11 +152,7 @@ impl Components {
             }
             object["properties"][field.name] = schema;
         }
-        // OpenAPI 3.0 allows no empty list there.
-        if fields.iter().any(|field| field.is_required) {
-            let required = fields.iter().filter(|field| field.is_required);
-            object["required"] = required.map(|field| field.name).collect();
-        }
+        object["required"] = fields.iter().filter(|it| it.is_required).map(|it| it.name).collect();
         object
     }
 

@@ -3,6 +3,7 @@
 use std::fmt::{Display, Write};
 
 use axum::{
+    body::Bytes,
     http::{HeaderValue, header},
     response::{IntoResponse, Response},
 };
@@ -140,10 +141,11 @@ impl Reply {
         !self.sent.is_empty() && self.is_repeated()
     }
 
-    pub(crate) fn into_response(self) -> Response {
+    /// `keep` gives the body its owner until it is sent.
+    pub(crate) fn into_response(self, keep: impl FnOnce(Vec<u8>) -> Bytes) -> Response {
         let is_replayed = self.is_replayed();
         let mut response =
-            ([(header::CONTENT_TYPE, "application/json")], self.body).into_response();
+            ([(header::CONTENT_TYPE, "application/json")], keep(self.body)).into_response();
         let headers = response.headers_mut();
         if is_replayed {
             headers.insert("idempotent-replayed", HeaderValue::from_static("true"));

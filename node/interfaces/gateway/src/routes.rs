@@ -38,7 +38,7 @@ pub(crate) enum Handler {
     ListOfWrites(fn(&Call<'_>) -> Answer),
 }
 
-/// Gives the transactions of a request. It signs and sends nothing.
+/// Gives the transactions of a request, or none if the ledger has its effect already. It signs and sends nothing.
 pub(crate) type Planner = fn(&Call<'_>) -> Result<Vec<Step>, Rejection>;
 
 /// Gives the answer for their outcome. It needs no plan, because a repetition may have none.

@@ -1,6 +1,12 @@
 //! Takes a request from the HTTP server to a thread, and its result back.
 
-use std::{pin::pin, sync::Arc, time::Duration};
+mod memory;
+
+use std::{
+    pin::pin,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
 use axum::{
     extract::{Request, State},
@@ -18,6 +24,7 @@ use tokio::{
     time::sleep,
 };
 
+use self::memory::Reservation;
 use crate::{
     Accounts,
     assets::Scales,
@@ -91,8 +98,8 @@ async fn answer(
     let route = match route {
         Ok(route) => route,
         Err(_) if request.method() == Method::GET && request.uri().path() == OPENAPI_PATH => {
-            return Reply { body: crate::openapi().into_bytes(), ..Reply::default() }
-                .into_response();
+            static DOCUMENT: LazyLock<String> = LazyLock::new(crate::openapi);
+            return Reply::default().into_response(|_| DOCUMENT.as_str().into());
         }
         Err(methods) if methods.is_empty() => {
             let why = format!("there is no such route: GET {OPENAPI_PATH} lists them");
@@ -112,10 +119,8 @@ async fn answer(
         Err(failure) => return exchange.problem(&failure),
     };
     let can_repeat = request.head.headers.contains_key(IDEMPOTENCY_KEY);
-    match run(service, route, request, Arc::clone(&id)).await {
-        Ok(reply) => reply.into_response(),
-        Err(rejection) => rejection.into_response(&id, can_repeat),
-    }
+    let response = run(service, route, request, Arc::clone(&id)).await;
+    response.unwrap_or_else(|rejection| rejection.into_response(&id, can_repeat))
 }
 
 fn charged(route: &Route, request: AdmittedRequest) -> Result<AdmittedRequest, ApiError> {
@@ -130,8 +135,9 @@ async fn run(
     route: &'static Route,
     request: AdmittedRequest,
     id: Arc<str>,
-) -> Result<Reply, Rejection> {
+) -> Result<Response, Rejection> {
     let mut deadline = pin!(deadline(service));
+    let memory = Reservation::of(route, &request).await?;
     let permit = tokio::select! {
         biased;
         permit = Arc::clone(&service.threads).acquire_owned() => permit.expect("it is never closed"),
@@ -147,7 +153,8 @@ async fn run(
         if end.has_come() {
             return Err(Rejection::new(ErrorCode::RequestTimeout, "nothing was sent"));
         }
-        call::run(&shared, route, &request, &id, &end)
+        let reply = call::run(&shared, route, &request, &id, &end)?;
+        Ok(reply.into_response(|body| memory.for_answer(body)))
     });
     let (code, why) = tokio::select! {
         biased;

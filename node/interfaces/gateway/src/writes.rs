@@ -5,7 +5,7 @@ pub(crate) mod each;
 pub(crate) mod element;
 
 use cairn_client::{
-    Error, NamedRequest, Sent,
+    Error, NamedRequest, PaymentError, Sent, TransactionId,
     writes::{Step, WriteRequest},
 };
 
@@ -16,20 +16,56 @@ use crate::{
     routes::{Answerer, Planner},
 };
 
+/// A write is planned at most so often.
+const PLANS_MAX: usize = 20;
+
+type Outcome = cairn_client::Result<Vec<Sent>>;
+
+/// The transactions that have taken a key which a plan had chosen, such as the number of a refund.
+#[derive(Default)]
+struct Rivals(Vec<TransactionId>);
+
 /// Makes a write that is a request of its own.
 pub(crate) fn commit(call: &Call<'_>, plan: Planner, answer: Answerer) -> Answer {
-    let steps = match plan(call) {
-        Ok(steps) => steps,
-        Err(rejection) => return unplanned(call, rejection, answer),
-    };
-    call.request.charge(steps.len().saturating_sub(1))?;
-    call.keep_names(&Vec::from_iter(call.names()))?;
-    answer(call, call.write(steps))
+    let mut rivals = Rivals::default();
+    loop {
+        let steps = match plan(call) {
+            Ok(steps) => steps,
+            Err(rejection) => return unplanned(call, rejection, answer),
+        };
+        call.request.charge(steps.len().saturating_sub(1))?;
+        call.keep_names(&Vec::from_iter(call.names()))?;
+        let has_chosen_key = steps.iter().any(Step::has_own_key);
+        let outcome = call.write(steps);
+        if !(has_chosen_key && rivals.have_grown(&outcome)?) {
+            return answer(call, outcome);
+        }
+    }
 }
 
 /// The answer to a request whose plan has failed. It may repeat one that was made.
 fn unplanned(call: &Call<'_>, rejection: Rejection, answer: Answerer) -> Answer {
     call.first_result().map_or(Err(rejection), |first| answer(call, first))
+}
+
+impl Rivals {
+    /// Whether the write has lost to a new rival, so that another plan can succeed.
+    fn have_grown(&mut self, outcome: &Outcome) -> Result<bool, Rejection> {
+        let Some(rival) = rival_in(outcome).filter(|rival| !self.0.contains(rival)) else {
+            return Ok(false);
+        };
+        self.0.push(rival);
+        if self.0.len() == PLANS_MAX {
+            return Err(Error::from(PaymentError::Contended(PLANS_MAX)).into());
+        }
+        Ok(true)
+    }
+}
+
+fn rival_in(outcome: &Outcome) -> Option<TransactionId> {
+    let Err(Error::Payment(error)) = outcome else { return None };
+    let PaymentError::IdempotencyKeyUsed { id, .. } = **error else { return None };
+    Some(id)
 }
 
 impl<'a> Call<'a> {
@@ -59,6 +95,10 @@ impl<'a> Call<'a> {
         let Some(error) = self.ledger.write_each(entries).into_iter().find_map(Result::err) else {
             return Ok(());
         };
+        // Another request can have kept the same name first.
+        if self.service.directory.new_entries(self, names)?.is_empty() {
+            return Ok(());
+        }
         let why =
             format!("nothing was sent, because the name of a new account was not kept: {error}");
         // The outcome of an entry says nothing about that of the write.
@@ -72,7 +112,10 @@ impl<'a> Call<'a> {
     }
 
     /// Commits steps under its idempotency key.
-    fn write(&self, steps: Vec<Step>) -> cairn_client::Result<Vec<Sent>> {
+    fn write(&self, steps: Vec<Step>) -> Outcome {
+        if steps.is_empty() {
+            return Ok(Vec::new());
+        }
         let request = self.write_request(steps, self.named_request());
         self.ledger.write_each(vec![request]).pop().expect("each request has an outcome")
     }

@@ -1,6 +1,6 @@
 //! A list of writes that are committed all or none: one request of the library.
 
-use std::slice;
+use std::{collections::HashSet, slice};
 
 use cairn_client::{
     Error, ErrorCode, PaymentError, PublicKey, Sent, TransactionId,
@@ -8,11 +8,14 @@ use cairn_client::{
     writes::{Change, Step},
 };
 
-use super::element::{Element, WRITES};
+use super::{
+    Rivals,
+    element::{Element, WRITES},
+};
 use crate::{
     call::{Call, amount, log},
     grants::{Action, Grant, Mention},
-    rejection::Rejection,
+    rejection::{NOT_POSSIBLE, Rejection},
     reply::Reply,
     schema::members::IDEMPOTENCY_KEY,
 };
@@ -62,10 +65,10 @@ impl<'a> AtomicList<'a> {
                 let why = "needs another grant than the writes before it, and one grant must permit an atomic list";
                 return Err(Rejection::at(&element.path(None), ErrorCode::Forbidden, why));
             }
-            // With a key, a freeze that changes nothing has a transaction too. So each step has one.
-            if element.call.route.action == Action::Authority {
-                element.call.idempotency_key = list.idempotency_key.or(Some(""));
-            }
+            // A plan that sees a key has a step that takes it. For a freeze that changes nothing, that is its only
+            // transaction, so it needs one in a list without a key too.
+            let is_authority = element.call.route.action == Action::Authority;
+            element.call.idempotency_key = list.idempotency_key.or(is_authority.then_some(""));
             call.mentions.extend(
                 element.call.mentions.iter().map(|mention| Mention {
                     field: element.path(Some(&mention.field)),
@@ -133,31 +136,50 @@ impl<'a> AtomicList<'a> {
             Err(rejection) if rejection.is_transient() => rejection,
             Err(rejection) if rejection.0.code == ErrorCode::IdempotencyKeyUsed => rejection,
             Err(rejection) => element.located(rejection),
-            Ok(_) => Rejection::own(crate::rejection::NOT_POSSIBLE, text),
+            Ok(_) => Rejection::own(NOT_POSSIBLE, text),
         }
     }
 
     fn write(&mut self) -> Result<Vec<Reply>, Rejection> {
-        let plan = match self.plan() {
-            Ok(plan) => plan,
-            Err(rejection) => {
-                let first = self.call.first_result().ok_or(rejection)??;
-                return self.replies(&self.former_places(), &first);
+        let mut rivals = Rivals::default();
+        loop {
+            let plan = match self.plan() {
+                Ok(plan) => plan,
+                Err(rejection) => {
+                    let first = self.call.first_result().ok_or(rejection)??;
+                    return self.replies(&self.keyed_places(), &first);
+                }
+            };
+            self.call.request.charge(plan.steps.len().saturating_sub(self.elements.len()))?;
+            self.call.keep_names(&Vec::from_iter(self.call.names()))?;
+            let outcome = self.call.write(plan.steps.clone());
+            if !(plan.steps.iter().any(Step::has_own_key) && rivals.have_grown(&outcome)?) {
+                let sent = outcome.map_err(|error| self.rejection(&plan, error))?;
+                // A repetition has only the transactions with the key of the list.
+                let places =
+                    if sent.len() == plan.steps.len() { plan.places } else { self.keyed_places() };
+                return self.replies(&places, &sent);
             }
-        };
-        self.call.request.charge(plan.steps.len().saturating_sub(self.elements.len()))?;
-        self.call.keep_names(&Vec::from_iter(self.call.names()))?;
-        match self.call.write(plan.steps.clone()) {
-            Ok(sent) => self.replies(&plan.places, &sent),
-            Err(error) => Err(self.rejection(&plan, error)),
         }
     }
 
     fn plan_once(&self) -> Result<ListPlan, Rejection> {
         let mut plan = ListPlan::default();
+        let mut refunded = HashSet::new();
         for (element, first) in self.elements.iter().zip(self.first_of_payments()) {
             let located = |rejection| element.located(rejection);
             let steps = element.plan().map_err(located)?;
+            if steps.is_empty() {
+                let why = "an earlier request has made this write, so it cannot be a part of an atomic list";
+                return Err(located(Rejection::own(NOT_POSSIBLE, why)));
+            }
+            // Both would choose the same number.
+            if steps.iter().any(Step::has_own_key)
+                && !element.subjects().into_iter().all(|subject| refunded.insert(subject))
+            {
+                let why = "pays back the same payment as an earlier write of this atomic list: give one with the sum";
+                return Err(Rejection::at(&element.path(None), ErrorCode::FieldValue, why));
+            }
             let places = match first {
                 Some(first) => {
                     let place = plan.places[first][0];
@@ -181,14 +203,15 @@ impl<'a> AtomicList<'a> {
         Ok(plan)
     }
 
-    /// The places of a list that was made, and cannot be planned any more. An element without a plan has had one step.
-    fn former_places(&self) -> Vec<Vec<usize>> {
+    /// The places among those transactions of a list that have its key. An element that has no plan any more has had one.
+    fn keyed_places(&self) -> Vec<Vec<usize>> {
         let mut places: Vec<Vec<usize>> = Vec::new();
         let mut next = 0;
         for (element, first) in self.elements.iter().zip(self.first_of_payments()) {
             places.push(first.map(|first| places[first].clone()).unwrap_or_else(|| {
                 let from = next;
-                next += element.plan().map_or(1, |steps| steps.len());
+                let steps = element.plan().unwrap_or_default();
+                next += steps.iter().filter(|step| !step.has_own_key()).count().max(1);
                 Vec::from_iter(from..next)
             }));
         }

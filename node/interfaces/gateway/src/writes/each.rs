@@ -10,12 +10,11 @@ use cairn_client::{
     writes::{Change, Step},
 };
 
-use super::{element::Element, unplanned};
+use super::{element::Element, rival_in, unplanned};
 use crate::{
     call::{Call, log},
     handlers::Answer,
     rejection::Rejection,
-    schema::Kind,
 };
 
 /// Each wait for the pending writes takes a block. After so many that have mended no plan, a failed plan is final.
@@ -67,12 +66,15 @@ impl<'a> Progress<'a, '_> {
                     .end(&element, unplanned(&element.call, rejection, element.member.answer));
             }
         };
+        if steps.is_empty() {
+            return self.end(&element, element.answer(Ok(Vec::new())));
+        }
         if let Err(error) = self.list.request.charge(steps.len().saturating_sub(1)) {
             return self.end(&element, Err(error.into()));
         }
         // Every later plan may read the class.
         let is_class = steps.iter().any(|step| matches!(step.change, Change::Class(..)));
-        self.subjects.extend(subjects(&element));
+        self.subjects.extend(element.subjects());
         self.pending.push((element, steps));
         if is_class {
             self.flush();
@@ -88,7 +90,7 @@ impl<'a> Progress<'a, '_> {
             _ if self.pending.is_empty() => false,
             Ok(steps) => {
                 steps.iter().any(is_bound_to_state)
-                    && subjects(element).iter().any(|subject| self.subjects.contains(subject))
+                    && element.subjects().iter().any(|subject| self.subjects.contains(subject))
             }
             Err(rejection) => depends_on_state(rejection),
         };
@@ -111,6 +113,9 @@ impl<'a> Progress<'a, '_> {
     fn flush(&mut self) {
         self.subjects.clear();
         let pending = mem::take(&mut self.pending);
+        if pending.is_empty() {
+            return;
+        }
         let names: HashSet<_> =
             pending.iter().flat_map(|(element, _)| element.call.names()).collect();
         if let Err(rejection) = self.list.keep_names(&Vec::from_iter(names)) {
@@ -122,11 +127,18 @@ impl<'a> Progress<'a, '_> {
         let mut elements = Vec::new();
         let mut requests = Vec::new();
         for (element, steps) in pending {
+            let has_chosen_key = steps.iter().any(Step::has_own_key);
             requests.push(self.list.write_request(steps, element.call.named_request()));
-            elements.push(element);
+            elements.push((element, has_chosen_key));
         }
-        for (element, outcome) in elements.iter().zip(self.list.ledger.write_each(requests)) {
-            self.end(element, element.answer(outcome));
+        let outcomes = self.list.ledger.write_each(requests);
+        for ((element, has_chosen_key), outcome) in elements.into_iter().zip(outcomes) {
+            let answer = if has_chosen_key && rival_in(&outcome).is_some() {
+                super::commit(&element.call, element.member.plan, element.member.answer)
+            } else {
+                element.answer(outcome)
+            };
+            self.end(&element, answer);
         }
     }
 
@@ -142,19 +154,9 @@ fn charged(element: Element<'_>) -> Result<Element<'_>, Rejection> {
     Ok(element)
 }
 
-fn subjects<'a>(element: &Element<'a>) -> Vec<&'a str> {
-    let mut subjects = Vec::new();
-    element.call.body.visit_texts(&element.member.fields, &mut |kind, text| {
-        if matches!(kind, Kind::Id | Kind::Asset | Kind::WholeAsset) {
-            subjects.push(text);
-        }
-    });
-    subjects
-}
-
 /// Whether a step has taken something from the ledger that an earlier element can make stale.
 fn is_bound_to_state(step: &Step) -> bool {
-    matches!(step.change, Change::Prepared(_))
+    step.has_own_key() || matches!(step.change, Change::Prepared(_) | Change::Update(_))
 }
 
 /// Whether an earlier write can mend the plan.

@@ -1,13 +1,14 @@
 //! Turns the elements of a list into calls of their routes.
 
-use cairn_client::{Sent, writes::Step};
+use cairn_client::{ErrorCode, Sent, writes::Step};
 
 use crate::{
     call::Call,
     handlers::Answer,
+    keys,
     rejection::Rejection,
     schema::{
-        Fields,
+        Fields, Kind,
         members::{self, IDEMPOTENCY_KEY, IF_MATCH, Member},
     },
 };
@@ -39,6 +40,17 @@ impl<'a> Element<'a> {
         (self.member.answer)(&self.call, outcome)
     }
 
+    /// The ids and the assets that it names.
+    pub(crate) fn subjects(&self) -> Vec<&'a str> {
+        let mut subjects = Vec::new();
+        self.call.body.visit_texts(&self.member.fields, &mut |kind, text| {
+            if matches!(kind, Kind::Id | Kind::Asset | Kind::WholeAsset) {
+                subjects.push(text);
+            }
+        });
+        subjects
+    }
+
     /// Names the field at fault by its path in the list, or else the element.
     pub(crate) fn located(&self, rejection: Rejection) -> Rejection {
         let path = self.path(rejection.0.field.as_deref());
@@ -50,7 +62,7 @@ impl<'a> Element<'a> {
         let (at, member) = (self.at, &self.member.name);
         match field {
             None => format!("{WRITES}[{at}].{member}"),
-            Some("Idempotency-Key") => format!("{WRITES}[{at}].{}", IDEMPOTENCY_KEY.name),
+            Some(keys::IDEMPOTENCY_KEY) => format!("{WRITES}[{at}].{}", IDEMPOTENCY_KEY.name),
             Some("If-Match") => format!("{WRITES}[{at}].{member}.{}", IF_MATCH.name),
             Some(field) => format!("{WRITES}[{at}].{member}.{field}"),
         }
@@ -76,6 +88,12 @@ impl<'a> Element<'a> {
     fn check(&mut self) -> Result<(), Rejection> {
         let call = &mut self.call;
         call.body.check(&self.member.fields, &mut call.mentions)?;
-        call.authorize_by(call.grants)
+        call.authorize_by(call.grants)?;
+        let key = call.idempotency_key.map(keys::checked).transpose();
+        call.idempotency_key = key.map_err(|why| {
+            let why = format!("`{}` {why}", IDEMPOTENCY_KEY.name);
+            Rejection::new(ErrorCode::FieldValue, why).in_field(keys::IDEMPOTENCY_KEY)
+        })?;
+        Ok(())
     }
 }

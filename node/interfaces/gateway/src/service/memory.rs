@@ -1,0 +1,157 @@
+//! Bounds the memory of the requests in progress. Each reserves an estimate of its peak before its body is parsed, and
+//! keeps the size of its answer until that is sent.
+//!
+//! | part | at most, in MiB |
+//! |---|---|
+//! | bodies as they arrive, which the guard counts | 64 |
+//! | writes | 112 |
+//! | reads | 112 |
+//! | small requests, which only their threads limit | 64 |
+//!
+//! The rest of the chart's 512 MiB is for the program, its caches and its connections.
+
+use std::time::Duration;
+
+use axum::body::Bytes;
+use cairn_api::guard::AdmittedRequest;
+use cairn_client::{ErrorCode, ledger::limits::TRANSACTION_BYTES_MAX};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::timeout,
+};
+
+use crate::{
+    rejection::Rejection,
+    routes::Route,
+    schema::{Kind, WRITES_MAX},
+};
+
+const KIB: usize = 1024;
+const MIB: usize = 1024 * KIB;
+
+/// Reads and writes have one pool each, so that neither can stop the others.
+const POOL_BYTES: usize = 112 * MIB;
+static READS: Semaphore = Semaphore::const_new(POOL_BYTES / KIB);
+static WRITES: Semaphore = Semaphore::const_new(POOL_BYTES / KIB);
+
+/// A request that needs no more reserves nothing, so it never waits for a large one.
+const SMALL_BYTES_MAX: usize = 128 * KIB;
+
+const WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// A byte of a body is in the request, its meaning, its step, its draft, its transaction and its batch, with spare room.
+const COPIES: usize = 12;
+
+/// The parsed size of a value in the worst case, which is a list with one element.
+const VALUE_BYTES: usize = 160;
+
+/// The call, the transaction and the answer of an element of a list, without its data.
+const ELEMENT_BYTES: usize = 16 * KIB;
+
+/// A validator ends a page at about so many bytes.
+const PAGE_BYTES_MAX: usize = 4 * MIB;
+
+/// A page is received, decoded, written as rows, and joined.
+const PAGE_COPIES: usize = 4;
+
+/// A row without data or metadata, in all its copies.
+const ROW_BYTES: usize = KIB;
+
+/// A parsed transaction that has nothing but numbers.
+const TRANSACTION_BYTES: usize = 32 * TRANSACTION_BYTES_MAX;
+
+/// Memory that is set aside until it is dropped.
+pub(super) struct Reservation(Option<SemaphorePermit<'static>>);
+
+/// The body of an answer, with its memory.
+struct ReservedBody {
+    bytes: Vec<u8>,
+    _permit: Option<SemaphorePermit<'static>>,
+}
+
+impl Reservation {
+    /// Waits a little for the memory of a request.
+    pub(super) async fn of(route: &Route, request: &AdmittedRequest) -> Result<Self, Rejection> {
+        let answer = if route.is_write() { 0 } else { read_bytes(route, request) };
+        let bytes = body_bytes(route, request.body()) + answer;
+        if bytes <= SMALL_BYTES_MAX {
+            return Ok(Self(None));
+        }
+        if bytes > POOL_BYTES {
+            let why = "the body has too many values: send fewer writes at once, or less data";
+            return Err(Rejection::new(ErrorCode::BodyTooLarge, why));
+        }
+        let pool = if route.is_write() { &WRITES } else { &READS };
+        match timeout(WAIT_MAX, pool.acquire_many(bytes.div_ceil(KIB) as u32)).await {
+            Ok(permit) => Ok(Self(Some(permit.expect("it is never closed")))),
+            Err(_) => {
+                let why = "other large requests take the gateway's memory; nothing was sent: repeat the request";
+                Err(Rejection::new(ErrorCode::RateLimited, why))
+            }
+        }
+    }
+
+    /// Frees all but the size of an answer, which stays reserved until its last byte is sent.
+    pub(super) fn for_answer(self, mut bytes: Vec<u8>) -> Bytes {
+        let Some(mut permit) = self.0 else { return bytes.into() };
+        bytes.shrink_to_fit();
+        let kept = permit.split(bytes.len().div_ceil(KIB).min(permit.num_permits()));
+        Bytes::from_owner(ReservedBody { bytes, _permit: kept })
+    }
+}
+
+impl AsRef<[u8]> for ReservedBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+fn body_bytes(route: &Route, body: &[u8]) -> usize {
+    let values = count_values(body);
+    // A well-formed element has at least four values.
+    let elements = if route.is_list() { WRITES_MAX.min(values / 4) } else { 0 };
+    body.len() * COPIES + values * VALUE_BYTES + elements * ELEMENT_BYTES
+}
+
+/// Each value but the first follows a bracket or a comma. Those in strings count too, because an offer is JSON in a string.
+fn count_values(json: &[u8]) -> usize {
+    1 + json.iter().filter(|byte| matches!(byte, b'[' | b'{' | b',')).count()
+}
+
+fn read_bytes(route: &Route, request: &AdmittedRequest) -> usize {
+    let uri = &request.head.uri;
+    // Callers wait there for an outcome, so many are in progress at once.
+    if let Some(rest) = uri.path().strip_prefix("/api/v2/") {
+        let id = rest.strip_prefix("transactions/").and_then(|rest| rest.split('/').next());
+        let is_transaction = id.is_some_and(|id| id.len() == 64);
+        return if is_transaction { 4 * TRANSACTION_BYTES_MAX } else { 2 * PAGE_BYTES_MAX };
+    }
+    let has_data = has_free_form(route.answer);
+    if !route.parameters.iter().any(|field| field.name == "limit") {
+        return if has_data { TRANSACTION_BYTES } else { 0 };
+    }
+    let rows = rows_max(uri.query().unwrap_or_default());
+    if has_data {
+        TRANSACTION_BYTES + PAGE_COPIES * PAGE_BYTES_MAX.min(rows * TRANSACTION_BYTES_MAX)
+    } else {
+        rows * ROW_BYTES
+    }
+}
+
+/// The parameter `limit`. A query with escapes can spell it in other ways, and counts as the largest.
+fn rows_max(query: &str) -> usize {
+    let limit = query.split('&').find_map(|parameter| parameter.strip_prefix("limit="));
+    match limit {
+        None if !query.contains('%') => 100,
+        limit => limit.and_then(|text| text.parse().ok()).unwrap_or(usize::MAX).min(1000),
+    }
+}
+
+fn has_free_form(kind: Kind) -> bool {
+    match kind {
+        Kind::FreeForm => true,
+        Kind::List(element) => has_free_form(*element),
+        Kind::Object(schema) => schema.fields.iter().any(|field| has_free_form(field.kind)),
+        _ => false,
+    }
+}
