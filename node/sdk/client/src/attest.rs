@@ -114,6 +114,17 @@ impl Client {
 
     /// Revokes a statement with the keys that have signed it. Repeating the call adds nothing.
     pub fn revoke(&self, statement: &TransactionId, keys: &[&SigningKey]) -> Result<Sent> {
+        let issuers = Vec::from_iter(keys.iter().map(|key| key.public()));
+        self.transfer(&self.revoking_transfer(statement, &issuers)?, keys)
+    }
+
+    /// The transfer by which these keys revoke a statement. Fails for any other asset.
+    #[doc(hidden)]
+    pub fn revoking_transfer(
+        &self,
+        statement: &TransactionId,
+        issuers: &[PublicKey],
+    ) -> Result<Transfer> {
         let made = self.current_transaction(statement)?;
         if made.terms().is_none_or(|it| it.about.is_none()) {
             return Err(TermsError::NoStatement(*statement).into());
@@ -121,16 +132,17 @@ impl Client {
         if made.idempotency_key().is_some_and(Publication::uses) {
             return Err(SealingError::Irrevocable.into());
         }
-        if !made.signers(0).all(|signer| keys.iter().any(|key| key.public() == *signer)) {
+        if !made.signers(0).all(|signer| issuers.contains(signer)) {
             return Err(TermsError::OtherIssuers(made.signers(0).copied().collect()).into());
         }
-        let issuer = keys.first().ok_or(PaymentError::NoKey)?.public();
+        let issuer = *issuers.first().ok_or(PaymentError::NoKey)?;
         let output = OutputReference { transaction: *statement, index: 0 };
-        self.transfer(&Transfer::of(*statement).spend(output).retire(issuer, 1), keys)
+        Ok(Transfer::of(*statement).spend(output).retire(issuer, 1))
     }
 
     /// The only transfer that a statement can have is its revocation.
-    pub(crate) fn revocation(&self, statement: &TransactionId) -> Result<Option<TransactionId>> {
+    #[doc(hidden)]
+    pub fn revocation(&self, statement: &TransactionId) -> Result<Option<TransactionId>> {
         self.current_height()?;
         Ok(self
             .history(statement)

@@ -1,18 +1,16 @@
 //! The metadata of a merge or a move that the client makes on its own, where a class requires some.
 //!
 //! A copy of the payment's metadata would outlast the payment's erasure. So the caller gives separate metadata, or each
-//! required field is blank.
+//! required field gets the least value that its schema allows.
 
-use cairn_api_types::outline::outline;
-use serde_json::{Value, json};
+mod fitting;
+mod numbers;
+mod texts;
 
 use crate::{
     Client, PaymentError, Result, Seals, TransactionId, Transfer, seal::free_form,
     sending::has_members, terms::value_of,
 };
-
-/// No transaction has room for a longer text.
-const LENGTH_MAX: u64 = 65_536;
 
 impl Transfer {
     /// Its merge metadata, if it has any, and those of its seals that apply to it.
@@ -39,13 +37,9 @@ impl Client {
     ) -> Result<(String, Seals)> {
         let class = self.class_from_state(asset)?.ok_or(PaymentError::NeedsMetadata)?;
         let schema = self.registered_class(&class.name, Some(class.version))?.0.metadata_schema;
-        let mut schema: Value =
-            outline(&schema.and_then(|it| serde_json::from_str(it.get()).ok()).unwrap_or_default());
-        schema
-            .as_object_mut()
-            .ok_or(PaymentError::NeedsMetadata)?
-            .insert("type".into(), "object".into());
-        let metadata = blank(&schema).to_string();
+        let schema = schema.and_then(|schema| serde_json::from_str(schema.get()).ok());
+        let metadata = schema.and_then(fitting::least_object);
+        let metadata = metadata.ok_or(PaymentError::NeedsMetadata)?.to_string();
         if let Some(rules) = class.metadata_schema {
             rules
                 .check(&value_of("metadata", &metadata)?, "metadata")
@@ -56,39 +50,10 @@ impl Client {
     }
 }
 
-/// The value that says least. It never chooses among the values of an `enum`.
-fn blank(schema: &Value) -> Value {
-    if let Some(only) =
-        schema.get("const").or(schema["enum"].get(0).filter(|_| schema["enum"].get(1).is_none()))
-    {
-        return only.clone();
-    }
-    let types =
-        schema["type"].as_array().map_or(std::slice::from_ref(&schema["type"]), Vec::as_slice);
-    let first = types.first().filter(|_| types.iter().all(|it| it != "null"));
-    match first.and_then(Value::as_str) {
-        Some("string") => {
-            "-".repeat(schema["minLength"].as_u64().unwrap_or(0).min(LENGTH_MAX) as usize).into()
-        }
-        Some("integer" | "number") if schema["minimum"].as_f64() > Some(0.0) => {
-            schema["minimum"].clone()
-        }
-        Some("integer" | "number") => json!(0),
-        Some("boolean") => json!(false),
-        Some("array") => json!([]),
-        Some("object") => {
-            let required =
-                schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str);
-            let inner =
-                |name| schema["properties"].get(name).unwrap_or(&schema["additionalProperties"]);
-            required.map(|name| (name, blank(inner(name)))).collect()
-        }
-        _ => Value::Null,
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -104,12 +69,5 @@ mod tests {
         let (metadata, seals) = given(r#"{"price":0}"#).unwrap().unwrap();
         assert_eq!(metadata, r#"{"price":0}"#);
         assert_eq!(format!("{seals:?}"), format!("{:?}", Seals::default().field("price", readers)));
-    }
-
-    #[test]
-    fn a_blank_number_is_zero_or_the_minimum() {
-        let found = [json!(-5), json!(0.01), json!(3)]
-            .map(|it| blank(&json!({"type": "number", "minimum": it})));
-        assert_eq!(found, [json!(0), json!(0.01), json!(3)]);
     }
 }

@@ -1,6 +1,9 @@
 //! Assets, further issues, attestations and reader keys.
 
-use super::*;
+use super::{
+    payments::{FILES, TO_JOINT},
+    *,
+};
 use crate::handlers::creations;
 
 #[rustfmt::skip]
@@ -14,6 +17,9 @@ pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/attest", path: "/v1/attestations", summary: "Add a signed claim or event about an asset or a party",
         action: Action::Attest, body: Some(&ATTEST),
         handler: Write { plan: creations::attestation, answer: creations::created }, ..POST },
+    Route { label: "gateway/revoke", path: "/v1/attestations/{id}/revoke", summary: "Revoke an attestation",
+        action: Action::Attest, parameters: &[ID], body: Some(&REVOKE),
+        handler: Write { plan: creations::revocation, answer: creations::revoked }, ..POST },
     Route { label: "gateway/publishReaderKey", path: "/v1/accounts/{name}/reader-key", summary: "Let fields be sealed for an account",
         action: Action::Unseal, parameters: &[SIGNING_ACCOUNT], body: Some(&EMPTY),
         answer: Object(&READER_KEY), handler: Direct(creations::publish_reader_key), ..POST },
@@ -24,24 +30,26 @@ const CREATE: Schema = Schema { name: "CreateRequest", fields: &[
     ISSUER, DATA,
     optional("amount", Amount,    "The amount, in the decimals of the class; by default 1"),
     optional("class",  ClassName, "The class. Without one, no more can be issued"),
-    TO, TO_ADDRESS, METADATA, SEAL_FIELDS,
+    TO, TO_ADDRESS, METADATA, SEAL_FIELDS, TO_JOINT, FILES,
 ]};
 
 const ISSUE: Schema = Schema {
     name: "IssueRequest",
-    fields: &[ASSET, ISSUER, AMOUNT, TO, TO_ADDRESS, METADATA, SEAL_FIELDS],
+    fields: &[ASSET, ISSUER, AMOUNT, TO, TO_ADDRESS, METADATA, SEAL_FIELDS, TO_JOINT, FILES],
 };
 
 #[rustfmt::skip]
 const ATTEST: Schema = Schema { name: "AttestRequest", fields: &[
     ISSUER,
-    optional("about_asset",   Id,                 "The asset that it is about"),
+    optional("about_asset",   Asset,              "The asset that it is about: its id, or `CLASS/VALUE`"),
     optional("about",         Name(Recipient),    "In place of `about_asset`: an account"),
     optional("about_address", Address(Recipient), "In place of `about_asset`: another party"),
     DATA,
     optional("class",         ClassName,          "The class of the attestation"),
-    METADATA, SEAL_FIELDS,
+    METADATA, SEAL_FIELDS, FILES,
 ]};
+
+const REVOKE: Schema = Schema { name: "RevokeRequest", fields: &[ISSUER, METADATA, SEAL_FIELDS] };
 
 const EMPTY: Schema = Schema { name: "ReaderKeyRequest", fields: &[] };
 

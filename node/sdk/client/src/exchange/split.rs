@@ -148,6 +148,12 @@ impl Client {
         send().or_else(|error| earlier().ok().flatten().ok_or(error))
     }
 
+    /// The name of the class that the parts of an asset inherit. One validator alone could take them out of it.
+    #[doc(hidden)]
+    pub fn inherited_class(&self, parent: &TransactionId) -> Result<Option<String>> {
+        Ok(self.confirmed_class_of_asset(parent)?.map(|class| class.name))
+    }
+
     fn earlier_split(
         &self,
         retire: &Transfer,
