@@ -3,10 +3,14 @@
 use std::{collections::HashMap, hash::Hash, time::Duration};
 
 use cairn_base::clock::Stopwatch;
-use cairn_client::{AssetName, Decimals, Error, ErrorCode, TermsError, TransactionId};
+use cairn_client::{AssetName, Client, Decimals, Error, ErrorCode, TermsError, TransactionId};
 use parking_lot::Mutex;
 
-use crate::{call::Call, rejection::Rejection, schema::Fields};
+use crate::{
+    call::Call,
+    rejection::{NOT_POSSIBLE, Rejection},
+    schema::Fields,
+};
 
 const REMEMBERED_MAX: usize = 10_000;
 
@@ -58,7 +62,15 @@ impl Call<'_> {
         self.resolve(&name).map_err(|error| of_name(error, &fields.path(field)))
     }
 
-    /// The same for a record that is updated or deleted. Its name must never have meant another record.
+    /// The asset in the path, and its home. Reads there then see every write that any replica has answered.
+    pub(crate) fn current_asset(&self) -> Result<(TransactionId, &Client), Rejection> {
+        let id = self.asset_id(&self.parameters, "id")?;
+        let home = self.ledger.home(&id)?;
+        home.current_height()?;
+        Ok((id, home))
+    }
+
+    /// [`Self::asset_id`] for a record that is updated or deleted. Its name must never have meant another record.
     pub(crate) fn record_to_change(
         &self,
         fields: &Fields<'_>,
@@ -124,6 +136,10 @@ fn of_name(error: Error, path: &str) -> Rejection {
             ) =>
         {
             Rejection::new(ErrorCode::NotFound, error).in_field(path)
+        }
+        _ if error.code() == Some(&ErrorCode::SearchOff) => {
+            let why = "the validators prune or keep no search index, so they cannot list a class: give the id, or `CLASS/VALUE`";
+            Rejection::own(NOT_POSSIBLE, why).in_field(path)
         }
         _ => Rejection::from(error).blaming(path),
     }

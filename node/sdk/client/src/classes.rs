@@ -1,5 +1,6 @@
 //! Declares classes and their next versions.
 
+mod changes;
 mod confirmed;
 mod fields;
 mod schemas;

@@ -23,8 +23,8 @@ use serde_json::value::RawValue;
 
 pub use self::transaction::RecordTransaction;
 use crate::{
-    Client, Condition, Error, ErrorCode, Fault, Height, Notice, Pages, PaymentError, Prepared,
-    PublicKey, Query, RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError,
+    Client, Condition, Create, Error, ErrorCode, Fault, Height, Notice, Pages, PaymentError,
+    Prepared, PublicKey, Query, RegisterRules, Result, Seals, Sent, Share, SigningKey, TermsError,
     TransactionId, Transient, Unspent,
     http::BodyKind,
     moves::public_keys,
@@ -93,9 +93,24 @@ impl Update {
         Self { keeps_version: true, ..self }
     }
 
+    /// The ledger commits it only while these other records are at these revisions.
+    #[doc(hidden)]
+    pub fn if_unchanged(self, records: Vec<Unchanged>) -> Self {
+        Self { unchanged: records, ..self }
+    }
+
     /// Seals fields of the data or the metadata: see [`Seals::field`].
     pub fn seals(self, seals: Seals) -> Self {
         Self { seals: self.seals.and(seals), ..self }
+    }
+}
+
+impl Create {
+    /// The same as [`Update::if_unchanged`] for a new record.
+    #[doc(hidden)]
+    pub fn if_unchanged(mut self, records: Vec<Unchanged>) -> Self {
+        self.unchanged = records;
+        self
     }
 }
 

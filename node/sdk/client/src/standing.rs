@@ -12,9 +12,9 @@ use cairn_ledger::{
 use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
-    Client, Condition, Decimals, Error, Height, PaymentError, Power, Prepared, PublicKey, Result,
-    Sent, Share, SigningKey, Subject, TermsError, TransactionId, classes::make_set,
-    moves::public_keys, sending::has_members,
+    Client, Condition, Decimals, Error, FreezeTarget, Height, PaymentError, Power, Prepared,
+    PublicKey, Result, Sent, Share, SigningKey, Subject, TermsError, TransactionId,
+    classes::make_set, moves::public_keys, sending::has_members,
 };
 
 /// An answer for an asset.
@@ -175,18 +175,30 @@ impl Client {
         data: &str,
         keys: &[&SigningKey],
     ) -> Result<Option<Sent>> {
+        let draft = self.prepare_handover(asset, custodian, data, &public_keys(keys)?)?;
+        draft.map(|draft| self.sign_and_send(draft, keys)).transpose()
+    }
+
+    /// The same without signatures.
+    #[doc(hidden)]
+    pub fn prepare_handover(
+        &self,
+        asset: &TransactionId,
+        custodian: PublicKey,
+        data: &str,
+        signers: &[PublicKey],
+    ) -> Result<Option<Prepared>> {
         self.chain_for_registers()?;
         self.current_height()?;
         has_members("data", data)?;
         let standing = self.standing(asset)?;
-        let signers = public_keys(keys)?;
         let is_custodian = |node: &Self| Ok(node.standing(asset)?.custodian == Some(custodian));
         if standing.custodian == Some(custodian)
             && self.agreed_or_proven("the custodian", is_custodian)?
         {
             return Ok(None);
         }
-        self.check_not_frozen(&standing, &signers)?;
+        self.check_not_frozen(&standing, signers)?;
         let Some(held) = self.only_output(asset)? else {
             let why = "is withdrawn or retired, and gets no other custodian";
             return Err(Error::refused(Rule::OutputRetired.at("asset", why)));
@@ -199,11 +211,40 @@ impl Client {
         terms.custody = Some(Handover { number: standing.handovers + 1, custodian, owned_in });
         let class = standing.class.filter(|_| is_living);
         terms.custody_class = class.map(|it| ClassReference { unique: Vec::new(), ..it });
-        self.sign_and_send(
-            self.numbered_statement(Subject::Asset(*asset), &terms, data, &signers)?,
-            keys,
-        )
-        .map(Some)
+        self.numbered_statement(Subject::Asset(*asset), &terms, data, signers).map(Some)
+    }
+
+    /// Whether enough keys of the present authority are among the signers, by the word of one validator.
+    ///
+    /// # Errors
+    /// The code `AUTHORITY_POWER`, or [`TermsError::NoPower`], if the class has no authority.
+    #[doc(hidden)]
+    pub fn is_authority_over(&self, target: &FreezeTarget, signers: &[PublicKey]) -> Result<bool> {
+        self.chain_for_registers()?;
+        let is_met = || -> Result<bool> {
+            let authority = match target {
+                FreezeTarget::Asset(id) => {
+                    self.standing(id)?.authority.ok_or(TermsError::NoPower(Power::Freeze, *id))?
+                }
+                FreezeTarget::Key(name, _) => {
+                    let class = self.class(name)?;
+                    let class = class.ok_or_else(|| TermsError::UnknownClass(name.clone()))?;
+                    let why = "has no authority";
+                    let authority = class.register_rules().ok().and_then(|rules| rules.authority);
+                    authority.ok_or_else(|| {
+                        Error::refused(RegisterRule::AuthorityPower.at("class", why))
+                    })?
+                }
+            };
+            let signing = authority.keys.iter().filter(|key| signers.contains(key)).count();
+            Ok(signing >= authority.needed().max(1))
+        };
+        match is_met() {
+            Err(error) if error.is_transient() => Err(error),
+            Ok(true) => Ok(true),
+            // The validator may lack the latest version.
+            Ok(false) | Err(_) => self.current_height().and_then(|_| is_met()),
+        }
     }
 
     /// Validators refuse that only from protocol 5 on.

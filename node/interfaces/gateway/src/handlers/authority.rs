@@ -1,7 +1,11 @@
 //! The acts of a class's authority.
 
+use std::sync::Arc;
+
 use cairn_client::{
-    AuthorityAct, Client, Condition, Create, ErrorCode, FreezeTarget, PublicKey, Sent, Subject,
+    AuthorityAct, Condition, Create, Error, ErrorCode, FreezeTarget, PublicKey, Sent, SigningKey,
+    Subject,
+    ledger::json::Value,
     writes::{Change, Step},
 };
 
@@ -10,6 +14,7 @@ use crate::{
     call::{Call, amount},
     rejection::Rejection,
     reply::{Object, Reply},
+    schema::Fields,
 };
 
 const FROM: [&str; 2] = ["from", "from_address"];
@@ -25,66 +30,6 @@ pub(crate) fn unfreeze(call: &Call<'_>) -> Plan {
     set_frozen(call, false)
 }
 
-pub(crate) fn reassignment(call: &Call<'_>) -> Plan {
-    let body = &call.body;
-    let from = call.party(body, FROM)?;
-    let to = Condition::Ed25519(call.party(body, TO)?);
-    take(
-        call,
-        AuthorityAct::reassign(call.asset_id(body, "asset")?, from, to, body.required("reason")?),
-    )
-}
-
-pub(crate) fn withdrawal(call: &Call<'_>) -> Plan {
-    let body = &call.body;
-    take(
-        call,
-        AuthorityAct::withdraw(
-            call.asset_id(body, "asset")?,
-            call.party(body, FROM)?,
-            body.required("reason")?,
-        ),
-    )
-}
-
-fn take(call: &Call<'_>, act: AuthorityAct) -> Plan {
-    let (_, scale) = call.asset(&call.body)?;
-    let act = act.amount(amount(&call.body, scale)?);
-    let authority = call.signer(&call.body, "authority")?;
-    Ok(vec![Step::new(Change::Act(act), authority)])
-}
-
-/// The answer to a reassignment or a withdrawal.
-pub(crate) fn taken(_: &Call<'_>, outcome: Outcome) -> Answer {
-    Ok(Reply::written(only(outcome?)))
-}
-
-fn set_frozen(call: &Call<'_>, frozen: bool) -> Plan {
-    let body = &call.body;
-    let owner = call.optional_party(body, ["account", "account_address"])?;
-    let target = match (body.text("asset"), body.text("class"), owner) {
-        (Some(_), None, None) => FreezeTarget::Asset(call.asset_id(body, "asset")?),
-        (None, Some(class), Some(owner)) => FreezeTarget::Key(class.to_owned(), owner),
-        _ => {
-            let why = "must be given alone, or else `class` with `account` or `account_address`";
-            return Err(body.rejection("asset", ErrorCode::FieldValue, why));
-        }
-    };
-    let reason = body.required("reason")?.to_owned();
-    let authority = call.signer(body, "authority")?;
-    let key = authority.public();
-    if call.client.prepare_freeze(&target, frozen, &reason, &[key])?.is_none()
-        && !is_authority(call.client, &target, &key)?
-    {
-        let why = "is not the authority of the class";
-        return Err(body.rejection("authority", ErrorCode::AuthoritySigner, why));
-    }
-    // The ledger takes no freeze without effect, so an attestation gets the key. Otherwise a late repetition would undo
-    // what the authority has done since.
-    let otherwise = call.idempotency_key.map(|_| Create::new(NO_CHANGE).about(Subject::Key(key)));
-    Ok(vec![Step::new(Change::Freeze { target, frozen, reason, otherwise }, authority)])
-}
-
 pub(crate) fn frozen(call: &Call<'_>, outcome: Outcome) -> Answer {
     freeze_state(call, true, outcome?)
 }
@@ -93,34 +38,112 @@ pub(crate) fn unfrozen(call: &Call<'_>, outcome: Outcome) -> Answer {
     freeze_state(call, false, outcome?)
 }
 
+pub(crate) fn reassignment(call: &Call<'_>) -> Plan {
+    take(call, Some(call.party(&call.body, TO)?))
+}
+
+pub(crate) fn withdrawal(call: &Call<'_>) -> Plan {
+    take(call, None)
+}
+
+/// The answer to a reassignment or a withdrawal.
+pub(crate) fn taken(call: &Call<'_>, outcome: Outcome) -> Answer {
+    let sent = outcome.map_err(|error| match call.asset(&call.body) {
+        Ok((_, scale)) => Rejection::in_scale(error, scale),
+        Err(_) => error.into(),
+    })?;
+    Ok(Reply::written(only(sent)))
+}
+
+/// The key of the account in a field, and those of the field `cosigners`.
+pub(super) fn signers(call: &Call<'_>, field: &str) -> Result<Vec<Arc<SigningKey>>, Rejection> {
+    let mut keys = vec![call.signer(&call.body, field)?];
+    for name in call.body.texts("cosigners") {
+        let named = Value::Object(vec![("cosigners".into(), Value::String(name.into()))]);
+        keys.push(call.signer(&Fields::of(&named), "cosigners")?);
+    }
+    Ok(keys)
+}
+
+pub(super) fn public_keys(signers: &[Arc<SigningKey>]) -> Vec<PublicKey> {
+    signers.iter().map(|key| key.public()).collect()
+}
+
+/// The attestation of a signer about itself that uses up the idempotency key of a write without effect. Otherwise a late
+/// repetition would undo what has been done since.
+pub(super) fn note(call: &Call<'_>, signer: PublicKey, data: &str) -> Option<Create> {
+    needs_transaction(call).then(|| Create::new(data).about(Subject::Key(signer)))
+}
+
+/// The rejection if a committed write cannot be read for its answer.
+pub(super) fn unread(sent: &Sent, error: &Error) -> Rejection {
+    Rejection::unknown(ErrorCode::NoQuorum, Some(sent.id), error)
+}
+
+/// An element of a list always has a transaction, because the list may be atomic.
+fn needs_transaction(call: &Call<'_>) -> bool {
+    call.idempotency_key.is_some() || call.element.is_some()
+}
+
+/// A reassignment, or without a new owner a withdrawal.
+fn take(call: &Call<'_>, to: Option<PublicKey>) -> Plan {
+    let body = &call.body;
+    let from = call.party(body, FROM)?;
+    let (asset, scale) = call.asset(body)?;
+    let reason = body.required("reason")?;
+    let act = match to {
+        Some(to) => AuthorityAct::reassign(asset, from, Condition::Ed25519(to), reason),
+        None => AuthorityAct::withdraw(asset, from, reason),
+    };
+    let change = Change::Act(act.amount(amount(body, scale)?));
+    Ok(vec![Step { change, signers: signers(call, "authority")? }])
+}
+
+fn set_frozen(call: &Call<'_>, frozen: bool) -> Plan {
+    let body = &call.body;
+    let owner = call.optional_party(body, ["account", "account_address"])?;
+    let (target, shard) = match (body.has("asset"), body.text("class"), owner) {
+        (true, None, None) => {
+            let asset = call.asset_id(body, "asset")?;
+            (FreezeTarget::Asset(asset), call.ledger.home(&asset)?)
+        }
+        (false, Some(class), Some(owner)) => {
+            (FreezeTarget::Key(class.to_owned(), owner), call.client)
+        }
+        _ => {
+            let why = "must be given alone, or else `class` with `account` or `account_address`";
+            return Err(body.rejection("asset", ErrorCode::FieldValue, why));
+        }
+    };
+    let signers = signers(call, "authority")?;
+    // The ledger checks that only where a freeze changes something.
+    if !shard.is_authority_over(&target, &public_keys(&signers))? {
+        let why = "is not the authority of the class, or needs more of its keys as `cosigners`";
+        return Err(body.rejection("authority", ErrorCode::AuthoritySigner, why));
+    }
+    let reason = body.required("reason")?.to_owned();
+    let otherwise = note(call, signers[0].public(), NO_CHANGE);
+    Ok(vec![Step { change: Change::Freeze { target, frozen, reason, otherwise }, signers }])
+}
+
 fn freeze_state(call: &Call<'_>, frozen: bool, sent: Vec<Sent>) -> Answer {
     let mut state = Object::default().json("frozen", &frozen);
     if let Some(written) = sent.first()
-        && is_freeze(call.client, written)?
+        && !is_note(call, written)?
     {
         state = state.committed(written);
     }
     Ok(Reply { sent, ..Reply::of(state) })
 }
 
-/// Whether the transaction of an earlier request has changed the state.
-fn is_freeze(client: &Client, sent: &Sent) -> Result<bool, Rejection> {
-    let transaction = client.transaction(&sent.id)?;
-    Ok(transaction.register_terms().is_some_and(|it| it.freeze.is_some()))
-}
-
-/// The ledger checks that only where a freeze changes something.
-fn is_authority(
-    client: &Client,
-    target: &FreezeTarget,
-    key: &PublicKey,
-) -> cairn_client::Result<bool> {
-    let authority = match target {
-        FreezeTarget::Asset(asset) => client.standing(asset)?.authority,
-        FreezeTarget::Key(class, _) => {
-            client.class(class)?.and_then(|it| it.register_rules().ok()?.authority)
-        }
-        _ => None,
-    };
-    Ok(authority.is_some_and(|it| it.keys.contains(key)))
+/// Whether the transaction of a freeze only uses up its key. A pruned one counts as a freeze, so its id is shown.
+fn is_note(call: &Call<'_>, sent: &Sent) -> Result<bool, Rejection> {
+    if !needs_transaction(call) {
+        return Ok(false);
+    }
+    match call.ledger.having(&sent.id).and_then(|shard| shard.transaction(&sent.id)) {
+        Ok(made) => Ok(made.register_terms().is_none_or(|terms| terms.freeze.is_none())),
+        Err(error) if error.is_pruned() => Ok(false),
+        Err(error) => Err(unread(sent, &error)),
+    }
 }

@@ -1,30 +1,40 @@
 //! Reads, updates and deletes records.
 
+mod condition;
+
 use cairn_client::{
-    ErrorCode, Update,
+    Error, ErrorCode, PaymentError, Sent, Update,
     api::registers::Record,
+    ledger::{limits::GROUP_MEMBERS_MAX, register::Unchanged},
     writes::{Change, Step},
 };
 
-use super::{Answer, Outcome, Plan, creations, first_page, only, opening::opened};
+pub(crate) use self::condition::condition;
+use super::{
+    Answer, Outcome, Plan,
+    authority::{note, unread},
+    creations, first_page, only,
+    opening::opened,
+};
 use crate::{
     call::{Call, data, metadata},
-    rejection::{PRECONDITION_REQUIRED, Rejection},
+    rejection::Rejection,
     reply::{Object, Reply},
 };
 
-const IF_MATCH: &str = "If-Match";
+const UNCHANGED: &str = "unchanged";
 
 pub(crate) fn get(call: &Call<'_>) -> Answer {
-    call.client.current_height()?;
-    let record = call.client.record(&call.parameters.id("id")?)?;
+    let (id, home) = call.current_asset()?;
+    let record = home.record(&id)?;
     Ok(Reply { revision: Some(record.revision), ..Reply::of(shown(call, &record)?) })
 }
 
 pub(crate) fn revisions(call: &Call<'_>) -> Answer {
-    let page =
-        first_page(call.client.record_history(&call.parameters.id("id")?, call.current_query()?))?;
-    let items = page.items.iter().map(|it| shown(call, it)).collect::<Result<_, _>>()?;
+    let query = call.current_query()?;
+    let id = call.asset_id(&call.parameters, "id")?;
+    let page = first_page(call.ledger.home(&id)?.record_history(&id, query))?;
+    let items = page.items.iter().map(|record| shown(call, record)).collect::<Result<_, _>>()?;
     Ok(Reply::page(items, page.next_cursor))
 }
 
@@ -35,80 +45,160 @@ pub(crate) fn creation(call: &Call<'_>) -> Plan {
         return Err(call.body.rejection("class", ErrorCode::FieldValue, why));
     }
     let owner = call.signer(&call.body, "owner")?;
-    creations::plan(call, record, owner)
+    creations::plan(call, record.if_unchanged(unchanged(call)?), owner)
 }
 
 pub(crate) fn created(call: &Call<'_>, outcome: Outcome) -> Answer {
+    if let Some(rejection) = outcome.as_ref().err().and_then(changed_read) {
+        return Err(rejection);
+    }
     Ok(Reply { revision: Some(1), ..creations::created(call, outcome)? })
 }
 
 pub(crate) fn update(call: &Call<'_>) -> Plan {
-    Ok(vec![Step::new(Change::Update(revision(call)?), call.signer(&call.body, "owner")?)])
+    let matching = condition::matching(call)?;
+    let id = call.record_to_change(&call.parameters, "id")?;
+    let mut update = Update::new(id, condition::replaced(call, &id, &matching)?, data(&call.body))
+        .metadata(metadata(&call.body)?)
+        .seals(call.seals(&call.body)?)
+        .if_unchanged(unchanged(call)?);
+    if call.body.boolean("keep_version") == Some(true) {
+        update = update.keep_version();
+    }
+    Ok(vec![Step::new(Change::Update(update), call.signer(&call.body, "owner")?)])
 }
 
 pub(crate) fn updated(call: &Call<'_>, outcome: Outcome) -> Answer {
-    revised(call, &revision(call)?, outcome)
-}
-
-fn revision(call: &Call<'_>) -> Result<Update, Rejection> {
-    let update = Update::new(
-        call.record_to_change(&call.parameters, "id")?,
-        replaced_revision(call)?,
-        data(&call.body),
-    );
-    let update = update.metadata(metadata(&call.body)?).seals(call.seals(&call.body)?);
-    let keeps_version = call.body.boolean("keep_version") == Some(true);
-    Ok(if keeps_version { update.keep_version() } else { update })
+    let sent = only(outcome.map_err(of_revision)?);
+    let revision = revision_of(call, &sent)?;
+    let answer = Object::written(&sent).texts("warnings", &warnings(call, &sent, revision));
+    Ok(Reply { sent: vec![sent], revision, ..Reply::of(answer) })
 }
 
 pub(crate) fn deletion(call: &Call<'_>) -> Plan {
-    let deletion = Update::deletion(call.parameters.id("id")?, replaced_revision(call)?);
+    let matching = condition::matching(call)?;
+    let id = call.record_to_change(&call.parameters, "id")?;
+    let deletion = Update::deletion(id, condition::replaced(call, &id, &matching)?);
     Ok(vec![Step::new(Change::Update(deletion), call.signer(&call.parameters, "owner")?)])
 }
 
 pub(crate) fn deleted(call: &Call<'_>, outcome: Outcome) -> Answer {
-    revised(call, &Update::deletion(call.parameters.id("id")?, replaced_revision(call)?), outcome)
+    let sent = only(outcome.map_err(of_revision)?);
+    Ok(Reply { revision: revision_of(call, &sent)?, ..Reply::written(sent) })
 }
 
-/// What belongs to a request besides its parameters and its body.
-pub(crate) fn condition(call: &Call<'_>) -> String {
-    let replaced = call.route.is_conditional().then(|| replaced_revision(call).ok()).flatten();
-    replaced.map(|revision| revision.to_string()).unwrap_or_default()
-}
-
-/// A repetition changes nothing, so `Idempotency-Key` adds nothing.
-pub(crate) fn accept(call: &Call<'_>) -> Answer {
-    let id = call.parameters.id("id")?;
+/// It has no step if the record is under the current version already, and no transaction is needed.
+pub(crate) fn acceptance(call: &Call<'_>) -> Plan {
+    let id = call.asset_id(&call.parameters, "id")?;
     let owner = call.signer(&call.body, "owner")?;
-    let sent = Vec::from_iter(call.client.accept_rules(&id, &[&owner])?);
-    let answer = Object::default().json("version", &call.client.standing(&id)?.version_of_powers());
-    let answer = sent.iter().fold(answer, Object::committed);
+    let home = call.ledger.home(&id)?;
+    let change = match home.prepare_acceptance(&id, &[owner.public()])? {
+        Some(draft) => Some(Change::Prepared(draft)),
+        None => {
+            let data = Object::default()
+                .text("note", &"a request to accept rules has changed nothing")
+                .json("version", &home.standing(&id)?.version_of_powers());
+            note(call, owner.public(), &data.finish()).map(Change::Create)
+        }
+    };
+    Ok(Vec::from_iter(change.map(|change| Step::new(change, owner))))
+}
+
+pub(crate) fn accepted(call: &Call<'_>, outcome: Outcome) -> Answer {
+    let sent = match outcome {
+        Err(Error::Payment(cause)) if matches!(*cause, PaymentError::NoKey) => Vec::new(),
+        outcome => outcome?,
+    };
+    // An attestation is an asset of its own.
+    let acceptance = sent.first().filter(|sent| sent.asset != sent.id);
+    let version = match sent.first().map(|sent| version_in(call, sent)).transpose()?.flatten() {
+        Some(version) => version,
+        None => {
+            let named = || call.asset_id(&call.parameters, "id");
+            let id = acceptance
+                .filter(|sent| !sent.is_pruned())
+                .map_or_else(named, |sent| Ok(sent.asset))?;
+            call.ledger.home(&id)?.standing(&id)?.version_of_powers()
+        }
+    };
+    let answer = Object::default().json("version", &version);
+    let answer = acceptance.into_iter().fold(answer, Object::committed);
     Ok(Reply { sent, ..Reply::of(answer) })
 }
 
-fn revised(call: &Call<'_>, update: &Update, outcome: Outcome) -> Answer {
-    let replaced = replaced_revision(call)?;
-    let sent = outcome.map_err(|error| match Rejection::from(error) {
+/// The version that an acceptance or its attestation names. `None` if that is pruned or erased.
+fn version_in(call: &Call<'_>, sent: &Sent) -> Result<Option<u32>, Rejection> {
+    let made = match call.ledger.having(&sent.id).and_then(|shard| shard.transaction(&sent.id)) {
+        Ok(made) => made,
+        Err(error) if error.is_pruned() => return Ok(None),
+        Err(error) => return Err(unread(sent, &error)),
+    };
+    let accepted = made.register_terms().and_then(|terms| terms.accept.as_ref());
+    Ok(accepted.map(|term| term.version).or_else(|| {
+        let whole: serde_json::Value = serde_json::from_slice(made.bytes()).ok()?;
+        whole["asset"]["data"]["version"].as_u64()?.try_into().ok()
+    }))
+}
+
+/// The field `unchanged`.
+fn unchanged(call: &Call<'_>) -> Result<Vec<Unchanged>, Rejection> {
+    let records = call.body.objects(UNCHANGED);
+    if records.len() > GROUP_MEMBERS_MAX {
+        let why = format!("has more than {GROUP_MEMBERS_MAX} records");
+        return Err(call.body.rejection(UNCHANGED, ErrorCode::FieldValue, &why));
+    }
+    let mut read = Vec::new();
+    for fields in records {
+        let revision = fields.parsed("revision").filter(|revision: &u32| *revision > 0);
+        let revision = revision.ok_or_else(|| {
+            fields.rejection("revision", ErrorCode::FieldValue, "must be at least 1")
+        })?;
+        read.push(Unchanged { record: call.record_to_change(&fields, "id")?, revision });
+    }
+    Ok(read)
+}
+
+/// The rejection if the error says that a record in `unchanged` has changed.
+fn changed_read(error: &Error) -> Option<Rejection> {
+    let Error::Rejected(answer) = error else { return None };
+    let field = answer.field.as_deref()?.split_once("metadata.$cairn.")?.1;
+    let why = "is not the last revision of a record on the same shard: read it again";
+    (error.code() == Some(&ErrorCode::RevisionConflict) && field.starts_with(UNCHANGED))
+        .then(|| condition::failed(field, why))
+}
+
+fn of_revision(error: Error) -> Rejection {
+    changed_read(&error).unwrap_or_else(|| match Rejection::from(error) {
         // The rival of an update is another revision, or a new owner.
         stale if matches!(stale.0.code, ErrorCode::RevisionConflict | ErrorCode::DoubleSpend) => {
-            let why = "is not the `ETag` of the record any more: read it again";
-            let mut rejection = Rejection::at(IF_MATCH, ErrorCode::RevisionConflict, why);
-            rejection.0.status = 412;
-            rejection
+            condition::stale()
         }
         other => other,
-    })?;
-    let sent = only(sent);
-    let answer = Object::written(&sent).texts("warnings", &warnings(call, update, replaced));
-    Ok(Reply { sent: vec![sent], revision: Some(replaced.saturating_add(1)), ..Reply::of(answer) })
+    })
+}
+
+/// The number of a committed revision. With several tags only its transaction tells it, which may not be readable.
+fn revision_of(call: &Call<'_>, sent: &Sent) -> Result<Option<u32>, Rejection> {
+    if let [replaced] = condition::matching(call)?[..] {
+        return Ok(Some(replaced.saturating_add(1)));
+    }
+    let made = call.ledger.home(&sent.asset).and_then(|home| home.transaction(&sent.id));
+    Ok(made.ok().and_then(|made| made.register_terms()?.revision_number()))
 }
 
 /// The warnings of a committed update. They come from the ledger, so a repeated request gets them too.
-fn warnings(call: &Call<'_>, update: &Update, replaced: u32) -> Vec<String> {
-    let Ok(fields) = call.client.dropped_sealed_fields(update) else {
-        return vec![format!(
-            "revision {replaced} cannot be read now, so it is unknown whether the update leaves out a sealed field"
-        )];
+fn warnings(call: &Call<'_>, sent: &Sent, revision: Option<u32>) -> Vec<String> {
+    if sent.is_pruned() {
+        return Vec::new();
+    }
+    let dropped = revision.and_then(|revision| {
+        let update = Update::new(sent.asset, revision - 1, data(&call.body));
+        let fields = call.ledger.home(&sent.asset).ok()?.dropped_sealed_fields(&update).ok()?;
+        Some((revision - 1, fields))
+    });
+    let Some((replaced, fields)) = dropped else {
+        let warning = "the replaced revision cannot be read now, so it is unknown whether the update leaves out a sealed field";
+        return vec![warning.to_owned()];
     };
     let warning = |field: &String| {
         format!(
@@ -116,18 +206,6 @@ fn warnings(call: &Call<'_>, update: &Update, replaced: u32) -> Vec<String> {
         )
     };
     fields.iter().map(warning).collect()
-}
-
-/// A proxy that compresses answers makes their tags weak, so those count too. `*` does not: it would allow a lost update.
-fn replaced_revision(call: &Call<'_>) -> Result<u32, Rejection> {
-    let mut values = call.if_match.iter().copied();
-    let tag = values.next().filter(|_| values.next().is_none());
-    let number =
-        tag.and_then(|it| it.trim().trim_start_matches("W/").trim_matches('"').parse().ok());
-    number.ok_or_else(|| {
-        let why = "`If-Match` must have the `ETag` of the revision that is replaced, such as \"3\"";
-        Rejection::own(PRECONDITION_REQUIRED, why).in_field(IF_MATCH)
-    })
 }
 
 /// The data of a revision, opened for the reader of the call.

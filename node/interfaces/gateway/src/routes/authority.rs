@@ -22,6 +22,9 @@ pub(super) static ROUTES: &[Route] = &[
 const AUTHORITY: Field =
     required("authority", Name(Signer), "The account that is the authority of the class");
 
+const COSIGNERS: Field =
+    optional("cosigners", List(&Name(Signer)), "Further accounts of the authority that sign");
+
 const REASON: Field = required("reason", Text, "The reason, which is published");
 
 const TAKEN_FROM: Field = optional("from", Name(Holder), "The account that loses the shares");
@@ -30,7 +33,7 @@ const TAKEN_FROM_ADDRESS: Field = optional("from_address", Address(Holder), "In 
 
 #[rustfmt::skip]
 const FREEZE: Schema = Schema { name: "FreezeRequest", fields: &[
-    AUTHORITY, REASON,
+    AUTHORITY, COSIGNERS, REASON,
     optional("asset",           WholeAsset,      "An asset, whoever owns it"),
     optional("class",           ClassName,       "In place of `asset`: all that one owner has of this class"),
     optional("account",         Name(Holder),    "With `class`: that owner"),
@@ -39,12 +42,22 @@ const FREEZE: Schema = Schema { name: "FreezeRequest", fields: &[
 
 const REASSIGN: Schema = Schema {
     name: "ReassignRequest",
-    fields: &[AUTHORITY, ASSET, TAKEN_FROM, TAKEN_FROM_ADDRESS, TO, TO_ADDRESS, AMOUNT, REASON],
+    fields: &[
+        AUTHORITY,
+        COSIGNERS,
+        ASSET,
+        TAKEN_FROM,
+        TAKEN_FROM_ADDRESS,
+        TO,
+        TO_ADDRESS,
+        AMOUNT,
+        REASON,
+    ],
 };
 
 const WITHDRAW: Schema = Schema {
     name: "WithdrawRequest",
-    fields: &[AUTHORITY, ASSET, TAKEN_FROM, TAKEN_FROM_ADDRESS, AMOUNT, REASON],
+    fields: &[AUTHORITY, COSIGNERS, ASSET, TAKEN_FROM, TAKEN_FROM_ADDRESS, AMOUNT, REASON],
 };
 
 #[rustfmt::skip]

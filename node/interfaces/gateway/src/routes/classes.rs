@@ -8,43 +8,94 @@ pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/declareClass", path: "/v1/classes", summary: "Declare a class, or its next version",
         action: Action::Class, body: Some(&CLASS),
         handler: Write { plan: classes::declaration, answer: classes::declared }, ..POST },
+    Route { label: "gateway/getClass", path: "/v1/classes/{name}", summary: "A version of a class, in the fields that declare it",
+        parameters: &[NAME, SHOWN_VERSION], answer: Object(&CLASS_VERSION), handler: Direct(classes::get), ..GET },
 ];
 
 const POWERS: Kind = List(&Word("Power", &["freeze", "reassign", "withdraw"]));
 
+const VERSION: Kind = Integer(u32::MAX as u64);
+
+const NAME: Field = required("name", ClassName, "The name of the class");
+
+const SHOWN_VERSION: Field = optional("version", VERSION, "By default the current one");
+
+#[rustfmt::skip]
+const REMOVABLE: Kind = Word("ClassField", &[
+    "administrators", "threshold", "issuers", "description", "expires_field", "data_schema", "metadata_schema",
+    "erasure", "erasure.by", "erasure.retention_seconds", "editors.accounts", "authority.threshold",
+]);
+
 #[rustfmt::skip]
 const CLASS_AUTHORITY: Schema = Schema { name: "Authority", fields: &[
-    optional("account", Name(Recipient),    "The account that can act in place of the owners"),
-    optional("address", Address(Recipient), "In place of `account`"),
-    required("may",     POWERS,             "Its powers"),
-    optional("dropped", POWERS,             "The powers that earlier versions had, and that it gives up for ever"),
+    optional("account",   Name(Recipient),    "The one account that can act in place of the owners"),
+    optional("address",   Address(Recipient), "In place of `account`"),
+    optional("accounts",  NAMES,              "In place of `account`: several that act together"),
+    optional("addresses", ADDRESSES,          "Other parties among those. With `accounts` they are one list"),
+    optional("threshold", Integer(32),        "How many of them must sign; by default all"),
+    optional("may",       POWERS,             "Its powers. A new authority must name them"),
+    optional("dropped",   POWERS,             "All powers that earlier versions had, and that it gives up for ever"),
 ]};
 
 #[rustfmt::skip]
 const EDITORS: Schema = Schema { name: "Editors", fields: &[
     optional("accounts",  NAMES,     "The accounts that are editors"),
-    optional("addresses", ADDRESSES, "Other parties that are"),
+    optional("addresses", ADDRESSES, "Other parties that are. With `accounts` they are one list"),
     optional("issuers",   Boolean,   "Whether each issuer is one too"),
 ]};
 
 #[rustfmt::skip]
-const CLASS: Schema = Schema { name: "ClassRequest", fields: &[
-    required("name",             ClassName,    "The name of the class"),
-    required("administrator",    Name(Signer), "The account that signs this version and the next"),
-    optional("version",          Integer(u32::MAX as u64), "By default 1. A later version keeps what the request leaves out"),
-    optional("description",      Text,         "A text for people"),
-    optional("issuers",          NAMES,        "The accounts that may create and issue; by default the administrator"),
-    optional("issuer_addresses", ADDRESSES,    "Other parties that may. With `issuers` they are one list, which either replaces whole"),
-    optional("reissuable",       Boolean,      "Whether more of an asset can be issued"),
-    optional("decimals",         Integer(18),  "The decimal places of amounts. They never change"),
-    optional("records",          Boolean,      "Whether its assets are records. It never changes"),
-    optional("editors",          Object(&EDITORS), "Who updates and deletes the records, in place of their owners. It replaces the earlier list"),
-    optional("cosigner",         Name(Signer), "The present authority, if this version replaces it or drops a power"),
-    optional("unique",           List(&Text),  "Fields of the data in which no two assets have the same value"),
-    optional("compare",          Word("Comparison", &["exact", "looks", "compact"]), "How unique values are compared"),
-    optional("expires_field",    Text,         "The field of the data that says when an asset expires"),
-    optional("data_schema",      FreeForm,     "A JSON Schema for the data"),
-    optional("metadata_schema",  FreeForm,     "A JSON Schema for the metadata"),
-    optional("sealed",           SEALS,        "Fields that every write must seal"),
-    optional("authority",        Object(&CLASS_AUTHORITY), "Who can freeze, reassign or withdraw"),
+const ERASURE: Schema = Schema { name: "Erasure", fields: &[
+    optional("by", List(&Word("Eraser", &["issuer", "owner", "administrator"])), "Who may erase data without an election"),
+    optional("retention_seconds", NUMBER, "The age from which anybody may"),
 ]};
+
+/// A schema with these fields, and then those that define a class.
+macro_rules! with_definition {
+    ($name:literal, $($field:expr),+ $(,)?) => {
+        Schema { name: $name, fields: &[
+            $($field),+,
+            optional("description",      Text,         "A text for people"),
+            optional("administrators",   NAMES,        "The accounts that sign the next version; in version 1 by default `administrator`"),
+            optional("administrator_addresses", ADDRESSES, "Other parties that do. With `administrators` they are one list"),
+            optional("threshold",        Integer(32),  "How many administrators must sign; by default all"),
+            optional("issuers",          NAMES,        "The accounts that may create and issue; in version 1 by default `administrator`"),
+            optional("issuer_addresses", ADDRESSES,    "Other parties that may. With `issuers` they are one list, which either replaces whole"),
+            optional("reissuable",       Boolean,      "Whether more of an asset can be issued"),
+            optional("decimals",         Integer(18),  "The decimal places of amounts. They never change"),
+            optional("records",          Boolean,      "Whether its assets are records. It never changes"),
+            optional("editors",          Object(&EDITORS), "Who updates and deletes the records, in place of their owners"),
+            optional("one_share",        Boolean,      "Whether each asset has exactly one share"),
+            optional("custody",          Boolean,      "Whether an asset can have a custodian apart from its owner"),
+            optional("unique",           List(&Text),  "Fields of the data in which no two assets have the same value"),
+            optional("compare",          Word("Comparison", &["exact", "looks", "compact", "looks2"]), "How unique values are compared"),
+            optional("home",             Text,         "With `unique`: the shard that creates all its assets; by default the first"),
+            optional("expires_field",    Text,         "The field of the data that says when an asset expires"),
+            optional("conserved_field",  Text,         "The field of the data whose sum a split cannot raise. It never changes"),
+            optional("data_schema",      FreeForm,     "A JSON Schema for the data"),
+            optional("metadata_schema",  FreeForm,     "A JSON Schema for the metadata"),
+            optional("salted",           Boolean,      "Whether each transaction with data needs salt"),
+            optional("sealed",           SEALS,        "Fields that every write must seal, besides those of the version before"),
+            optional("erasure",          Object(&ERASURE), "Who may erase data"),
+            optional("authority",        Object(&CLASS_AUTHORITY), "Who can freeze, reassign or withdraw"),
+        ]}
+    };
+}
+
+#[rustfmt::skip]
+const CLASS: Schema = with_definition!("ClassRequest",
+    NAME,
+    required("administrator", Name(Signer),        "The account that signs this version"),
+    optional("cosigners",     List(&Name(Signer)), "Further accounts that sign: administrators, and the present authority if this version replaces it or drops a power"),
+    optional("cosigner",      Name(Signer),        "One such account"),
+    optional("version",       VERSION,             "By default 1. A later version keeps what the request leaves out, also within an object"),
+    optional("remove",        List(&REMOVABLE),    "The fields that this version empties. Without administrators, a class never changes"),
+    optional("unsealed",      List(&Text),         "The fields that this version no longer wants sealed"),
+);
+
+#[rustfmt::skip]
+const CLASS_VERSION: Schema = with_definition!("ClassVersion",
+    NAME,
+    required("version",        VERSION, "Its number"),
+    required("transaction_id", Id,      "Its declaration"),
+);

@@ -9,19 +9,33 @@ pub(super) static ROUTES: &[Route] = &[
         action: Action::Record, body: Some(&RECORD),
         handler: Write { plan: records::creation, answer: records::created }, ..POST },
     Route { label: "gateway/getRecord", path: "/v1/records/{id}", summary: "The last revision of a record, with its `ETag`",
-        parameters: &[ID, READER], answer: Object(&REVISION), handler: Direct(records::get), ..GET },
+        parameters: &[RECORD_ID, READER], answer: Object(&REVISION), handler: Direct(records::get), ..GET },
     Route { label: "gateway/updateRecord", method: "PUT", path: "/v1/records/{id}", summary: "Replace the whole data of a record",
-        action: Action::Record, parameters: &[ID], body: Some(&UPDATE),
+        action: Action::Record, parameters: &[RECORD_ID], body: Some(&UPDATE),
         handler: Write { plan: records::update, answer: records::updated }, ..POST },
     Route { label: "gateway/deleteRecord", method: "DELETE", path: "/v1/records/{id}", summary: "Delete a record. Its revisions stay",
-        action: Action::Record, parameters: &[ID, RECORD_OWNER],
+        action: Action::Record, parameters: &[RECORD_ID, RECORD_OWNER],
         handler: Write { plan: records::deletion, answer: records::deleted }, ..POST },
     Route { label: "gateway/acceptRules", path: "/v1/records/{id}/accept", summary: "Put a record under the editors and the authority that its class has now",
-        action: Action::Record, parameters: &[ID], body: Some(&ACCEPTANCE), answer: Object(&ACCEPTED),
-        handler: Direct(records::accept), ..POST },
+        action: Action::Record, parameters: &[RECORD_ID], body: Some(&ACCEPTANCE), answer: Object(&ACCEPTED),
+        handler: Write { plan: records::acceptance, answer: records::accepted }, ..POST },
     Route { label: "gateway/listRevisions", path: "/v1/records/{id}/revisions", summary: "The revisions of a record, oldest first",
-        parameters: &[ID, READER, LIMIT, CURSOR], answer: Object(&RECORD_PAGE), handler: Direct(records::revisions), ..GET },
+        parameters: &[RECORD_ID, READER, LIMIT, CURSOR], answer: Object(&RECORD_PAGE), handler: Direct(records::revisions), ..GET },
 ];
+
+const RECORD_ID: Field = required("id", Asset, "The id of the record, or `CLASS/VALUE`");
+
+#[rustfmt::skip]
+const READ_RECORD: Schema = Schema { name: "UnchangedRecord", fields: &[
+    RECORD_ID,
+    required("revision", Integer(u32::MAX as u64), "The revision that was read"),
+]};
+
+const UNCHANGED: Field = optional(
+    "unchanged",
+    List(&Object(&READ_RECORD)),
+    "Up to 16 other records that were read for this write. It fails if one has changed",
+);
 
 const OWNER: Field = required(
     "owner",
@@ -37,6 +51,7 @@ const RECORD: Schema = Schema {
         DATA,
         METADATA,
         SEAL_FIELDS,
+        UNCHANGED,
     ],
 };
 
@@ -44,7 +59,7 @@ const RECORD: Schema = Schema {
 const UPDATE: Schema = Schema { name: "UpdateRequest", fields: &[
     OWNER, DATA,
     optional("keep_version", Boolean, "Obey the schemas of the record's own version of its class, and not the current ones"),
-    METADATA, SEAL_FIELDS,
+    METADATA, SEAL_FIELDS, UNCHANGED,
 ]};
 
 const ACCEPTANCE: Schema = Schema { name: "AcceptanceRequest", fields: &[OWNER] };
