@@ -233,10 +233,11 @@ class Pruned(Base):
         config.write_text(config.read_text() + f'\n[retention]\nage = "1s"\nbackup = "{folder}/backup"\n')
         validator.start()
         wait_until_ready(port + 2)
-        until(
-            "the blocks are pruned",
-            lambda: request(port, "GET", "/api/v2/status").json.get("pruning", {}).get("pruned_to", 0) >= heights[0] - 1,
-        )
+
+        def pruned_to() -> int:
+            return int(request(port, "GET", "/api/v2/status").json.get("pruning", {}).get("pruned_to", 0))
+
+        until("the blocks are pruned", lambda: pruned_to() >= heights[0] - 1)
 
     def test_the_state_answers_for_pruned_blocks(self) -> None:
         self.declared("eur", decimals=2)
