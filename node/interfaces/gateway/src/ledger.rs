@@ -11,7 +11,7 @@ use std::{
 use cairn_client::{
     Client, Error, Page, PublicKey, Query, Result, Sent, ShardError, Shards, TransactionId,
     api::accounts::{BalanceEntry, StatementEntry},
-    writes::WriteRequest,
+    writes::{WriteRequest, closing::after_closing},
 };
 use serde::de::DeserializeOwned;
 
@@ -108,26 +108,45 @@ impl Ledger {
 
     /// Makes each request on its shard: see [`Client::write_each`].
     pub(crate) fn write_each(&self, requests: Vec<WriteRequest>) -> Vec<Result<Vec<Sent>>> {
-        self.first.write_each(requests)
+        match &self.shards {
+            Some(shards) => {
+                let outcomes = requests.iter().zip(shards.write_each(requests.clone()));
+                outcomes
+                    .map(|(request, outcome)| after_closing(shards.all(), request, outcome))
+                    .collect()
+            }
+            None => self.first.write_each(requests),
+        }
     }
 
     /// A page of an account's balances, each over all shards.
     pub(crate) fn balances(&self, owner: &PublicKey, query: Query) -> Result<Page<BalanceEntry>> {
-        self.page(&format!("/api/v2/accounts/{owner}/balances"), query)
+        match &self.shards {
+            Some(shards) => shards.balance_page(owner, query),
+            None => self.first.balance_page(owner, query),
+        }
     }
 
-    /// A page of an account's statement.
+    /// A page of an account's statement. The height of a row is one of its shard.
     pub(crate) fn statement(
         &self,
         owner: &PublicKey,
         query: Query,
     ) -> Result<Page<StatementEntry>> {
-        self.first.statement_entries(owner, query).next().expect("every list has a page")
+        match &self.shards {
+            Some(shards) => shards.statement_page(owner, query),
+            None => {
+                self.first.statement_entries(owner, query).next().expect("every list has a page")
+            }
+        }
     }
 
     /// A page of a list of API v2 that each shard has a part of. Its rows name assets as their shard does.
     pub(crate) fn page<T: DeserializeOwned>(&self, path: &str, query: Query) -> Result<Page<T>> {
-        self.first.pages(path, query).next().expect("every list has a page")
+        match &self.shards {
+            Some(shards) => shards.list_page(path, query),
+            None => self.first.list_page(path, query),
+        }
     }
 
     /// The last [`Self::catch_up`] may have passed over this shard.

@@ -3,11 +3,14 @@
 //! A validator builds the index for them at the first request. Until it is complete, a call fails with the
 //! transient [`crate::ErrorCode::IndexBehind`]. [`Query::as_of`] or [`Query::until_ms`] selects the height.
 
+mod present;
+
 use cairn_api_types::accounts::{
     AccountStatement, Amounts, Balance, Holding, Movement, OpenEscrow, SupplyAt,
 };
 use serde::{Deserialize, de::DeserializeOwned};
 
+pub(crate) use self::present::{page_of, sorted_page};
 use crate::{Client, Height, Pages, PublicKey, Query, Result, TransactionId};
 
 impl Client {
@@ -78,6 +81,6 @@ impl Client {
     }
 }
 
-fn account_path(key: &PublicKey, list: &str) -> String {
+pub(crate) fn account_path(key: &PublicKey, list: &str) -> String {
     format!("/api/v2/accounts/{key}/{list}")
 }

@@ -10,6 +10,9 @@ use crate::{Client, Error, Fault, Height, Page, PublicKey, Result, TransactionId
 /// Most empty pages in a row. A filter that matches few rows has some.
 const EMPTY_PAGES_MAX: usize = 10_000;
 
+/// As in API v2.
+const PAGE_ROWS_DEFAULT: usize = 100;
+
 /// Selects the rows of a list. As text it is a query string.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[must_use]
@@ -66,6 +69,23 @@ impl Query {
         self.0.retain(|(known, _)| *known != name);
         self.0.push((name, value.to_string()));
         self
+    }
+
+    pub(crate) fn without(mut self, names: &[&str]) -> Self {
+        self.0.retain(|(name, _)| !names.contains(name));
+        self
+    }
+
+    pub(crate) fn asset_id(&self) -> Option<TransactionId> {
+        self.value("asset_id").and_then(|id| id.parse().ok())
+    }
+
+    /// The most rows of a page.
+    pub(crate) fn rows_max(&self) -> usize {
+        self.value("limit")
+            .and_then(|limit| limit.parse().ok())
+            .unwrap_or(PAGE_ROWS_DEFAULT)
+            .clamp(1, 1000)
     }
 
     pub(crate) fn value(&self, name: &str) -> Option<&str> {

@@ -1,10 +1,16 @@
 //! A client of several linked ledgers. It finds the shard for a call, and merges reads.
 
+mod balances;
+mod cursor;
 mod finding;
+mod holdings;
 mod list;
+mod lists;
 mod merged;
 mod moving;
 mod placement;
+mod statement;
+mod writes;
 
 use std::{
     collections::HashMap,

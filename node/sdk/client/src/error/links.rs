@@ -99,6 +99,30 @@ pub enum ShardError {
     /// The destination of a move has another transaction with its idempotency key.
     #[error("another transaction has used this idempotency key, on {0}; nothing was moved")]
     KeyUsed(String),
+    /// The steps of one request need these two shards.
+    #[error(
+        "these writes cannot be made all or none, because one needs {0}, and another {1}: send them separately"
+    )]
+    Apart(String, String),
+    /// A request has a freeze among several steps.
+    #[error(
+        "a freeze goes to every shard, so it cannot be made all or none with other writes: send it alone"
+    )]
+    FreezeInGroup,
+    /// A request takes all shares of an owner.
+    #[error("with shards, an act needs an amount")]
+    ActWithoutAmount,
+    /// The owner has the amount of an act only on several shards together. One shard has at most this.
+    #[error("the shares are on several shards, and one act takes at most {0}: take them in parts")]
+    ActTooLarge(String),
+    /// This statement had the shard of an act.
+    #[error(
+        "statement {0} named the shard of this act, and is erased: close the key, and use another"
+    )]
+    ChoiceErased(TransactionId),
+    /// This shard cannot say where an earlier run of a request went, for this cause.
+    #[error("shard {0} has to say whether this has run before, and nothing was sent: {1}")]
+    EarlierRunUnknown(String, String),
 }
 
 impl MoveError {
@@ -127,7 +151,7 @@ impl ShardError {
     pub(super) fn is_transient(&self) -> bool {
         match self {
             Self::Unavailable(_, cause) => cause.is_transient(),
-            other => matches!(other, Self::ClassBehind(..)),
+            other => matches!(other, Self::ClassBehind(..) | Self::EarlierRunUnknown(..)),
         }
     }
 }

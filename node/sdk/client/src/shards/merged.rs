@@ -39,21 +39,14 @@ impl Shards {
         &self,
         read: impl Fn(&Client) -> Result<T> + Sync,
     ) -> Result<Vec<OnShard<T>>> {
-        let ask = &|shard: &Client| {
+        let ask = |shard: &Client| {
             shard.chain_for_terms()?;
             let height = shard.current_height()?;
             Ok(OnShard { shard: shard.label(), height, value: read(shard)? })
         };
-        thread::scope(|scope| {
-            let threads = self
-                .0
-                .iter()
-                .map(|shard| scope.spawn(move || ask(shard).map_err(|it| shard.needed(it))));
-            let answers = Vec::from_iter(threads)
-                .into_iter()
-                .map(|it| it.join().unwrap_or_else(|it| resume_unwind(it)));
-            answers.collect::<Result<Vec<_>>>()
-        })
+        at_once(&self.0, |shard| ask(shard).map_err(|cause| shard.needed(cause)))
+            .into_iter()
+            .collect()
     }
 
     /// The amount of an asset that a key owns alone.
@@ -112,7 +105,7 @@ impl Shards {
         {
             return Err(ShardError::NeedsOneShard(name).into());
         }
-        let asset = query.value("asset_id").and_then(|id| id.parse().ok());
+        let asset = query.asset_id();
         let lists = self.each(|shard| {
             let local = asset.map(|id| self.id_on(shard, &id)).transpose()?;
             Ok(list(shard, local.iter().fold(query.clone(), Query::asset)))
@@ -146,4 +139,18 @@ impl Shards {
         });
         missing.map_or(Ok(()), |link| Err(ShardError::Incomplete(link.name).into()))
     }
+}
+
+/// Calls `work` for all items at the same time.
+pub(super) fn at_once<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    if let [only] = items {
+        return vec![work(only)];
+    }
+    thread::scope(|scope| {
+        let threads = Vec::from_iter(items.iter().map(|item| scope.spawn(|| work(item))));
+        let join = |thread: thread::ScopedJoinHandle<'_, R>| {
+            thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+        };
+        threads.into_iter().map(join).collect()
+    })
 }

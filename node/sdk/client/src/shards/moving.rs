@@ -13,6 +13,7 @@ use crate::{
     moves::{public_keys, together},
     transfer::total,
     unspent::can_spend,
+    writes::RequestEnd,
 };
 
 /// What some keys can spend of an asset.
@@ -65,7 +66,22 @@ impl Shards {
         if is_paid()? {
             return Ok(local);
         }
-        let mut missing = spread.wanted(self, amount)?.saturating_sub(spread.on(shard));
+        self.bring(transfer, &spread, spread.wanted(self, amount)?, shard, keys, None)?;
+        Ok(local)
+    }
+
+    /// Moves shares until a shard has `amount` for a transfer. No move begins after `end`.
+    pub(super) fn bring(
+        &self,
+        transfer: &Transfer,
+        spread: &Spread<'_>,
+        amount: u64,
+        shard: &Client,
+        keys: &[&SigningKey],
+        end: Option<&RequestEnd>,
+    ) -> Result<()> {
+        let asset = spread.asset;
+        let mut missing = amount.saturating_sub(spread.on(shard));
         let mut parts = Vec::new();
         for (source, _) in spread.amounts.iter().filter(|it| it.0.index() != shard.index()) {
             for key in keys {
@@ -83,6 +99,7 @@ impl Shards {
         home.protection_for(&id, &transfer.metadata, &transfer.seals)?;
         let given = transfer.for_merges()?;
         for (source, key, amount) in parts {
+            RequestEnd::check(end)?;
             shard.notify(&Notice::MovingFirst {
                 amount,
                 from: &source.label(),
@@ -96,7 +113,7 @@ impl Shards {
             };
             self.move_first(part, transfer, key).map_err(MoveError::BeforePayment)?;
         }
-        Ok(local)
+        Ok(())
     }
 
     pub(super) fn holdings(&self, asset: &TransactionId, keys: &[PublicKey]) -> Result<Spread<'_>> {
@@ -245,12 +262,12 @@ impl Spread<'_> {
         self.amounts.iter().fold(0, |sum, it| sum.saturating_add(it.1))
     }
 
-    fn on(&self, shard: &Client) -> u64 {
+    pub(super) fn on(&self, shard: &Client) -> u64 {
         self.amounts.iter().find(|it| it.0.index() == shard.index()).map_or(0, |it| it.1)
     }
 
     /// The amount of a call, by default everything. Fails if all shards together have less.
-    fn wanted(&self, shards: &Shards, amount: Option<u64>) -> Result<u64> {
+    pub(super) fn wanted(&self, shards: &Shards, amount: Option<u64>) -> Result<u64> {
         let keys = self.keys.clone();
         let asset = self.asset;
         let spendable = self.total();

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// How often a payment chooses its shard. Each time another payment of the same keys has taken the shares.
-const CHOICES_MAX: usize = 20;
+pub(super) const CHOICES_MAX: usize = 20;
 /// How long a creation waits for its class to reach the shard.
 const CLASS_WITHIN: Duration = Duration::from_secs(30);
 /// What two validators confirm before a call chooses its shard.
@@ -32,37 +32,60 @@ impl Shards {
     /// The shard of a new asset: that of the asset or the class that it depends on, or else one that follows from
     /// its idempotency key, or else any that answers.
     pub fn for_create(&self, asset: &Create, issuer: &SigningKey) -> Result<&Client> {
-        match (asset.terms.about, asset.terms.issue) {
-            (Some(Subject::Key(_)), _) => return Ok(self.first()),
-            (Some(Subject::Asset(id)), _) | (_, Some(id)) => return self.home(&id),
-            (None, None) => {}
-        }
-        let class = asset.class.as_ref().map(|name| self.current_class(name)).transpose()?;
-        if let Some(class) = class.filter(|class| !class.unique.is_empty()) {
-            return self.home_of_class(&class);
-        }
-        if let Some(parent) = asset.terms.parents.first() {
-            return self.home(parent);
+        if let Some(shard) = self.needed_for(asset, |class| self.home_if_unique(class))? {
+            return Ok(shard);
         }
         let Some(text) = asset.idempotency_key.as_deref().or(asset.is_deterministic.then_some(""))
         else {
-            let (before, after) =
-                self.0.split_at(usize::from_le_bytes(clock::random()) % self.0.len());
-            return Ok(after
-                .iter()
-                .chain(before)
-                .find(|it| it.chain_for_terms().is_ok())
-                .unwrap_or(&after[0]));
+            return Ok(self.any(|shard| shard.chain_for_terms().is_ok()));
         };
-        let all = candidates(&issuer.public(), text, self.0.len());
-        let chosen =
-            all.iter().copied().rfind(|at| *at < self.set().list.keyed_shards).unwrap_or(0);
-        for shard in all.into_iter().filter(|at| *at != chosen).map(|at| &self.0[at]) {
+        let (chosen, others) = self.for_key(&issuer.public(), text);
+        for shard in others {
             if has_created(shard, asset, issuer).map_err(|it| shard.needed(it))? {
                 return Ok(shard);
             }
         }
-        Ok(&self.0[chosen])
+        Ok(chosen)
+    }
+
+    /// The shard of the asset or the class that a new asset depends on. `class_home` is [`Self::home_if_unique`].
+    pub(super) fn needed_for<'a>(
+        &'a self,
+        asset: &Create,
+        class_home: impl FnOnce(&str) -> Result<Option<&'a Client>>,
+    ) -> Result<Option<&'a Client>> {
+        match (asset.terms.about, asset.terms.issue) {
+            (Some(Subject::Key(_)), _) => return Ok(Some(self.first())),
+            (Some(Subject::Asset(id)), _) | (_, Some(id)) => return self.home(&id).map(Some),
+            (None, None) => {}
+        }
+        match asset.class.as_deref().map_or(Ok(None), class_home)? {
+            None => asset.terms.parents.first().map(|parent| self.home(parent)).transpose(),
+            home => Ok(home),
+        }
+    }
+
+    /// The shard that creates all assets of a class, if that has unique fields.
+    pub(super) fn home_if_unique(&self, class: &str) -> Result<Option<&Client>> {
+        let class = self.current_class(class)?;
+        (!class.unique.is_empty()).then(|| self.home_of_class(&class)).transpose()
+    }
+
+    /// The shard of a creation with an idempotency key, and those that it gets with other values of `keyed_shards`.
+    pub(super) fn for_key(&self, issuer: &PublicKey, text: &str) -> (&Client, Vec<&Client>) {
+        let all = candidates(issuer, text, self.0.len());
+        let chosen =
+            all.iter().copied().rfind(|at| *at < self.set().list.keyed_shards).unwrap_or(0);
+        (
+            &self.0[chosen],
+            all.into_iter().filter(|at| *at != chosen).map(|at| &self.0[at]).collect(),
+        )
+    }
+
+    /// A random shard, if possible one that answers.
+    pub(super) fn any(&self, answers: impl Fn(&Client) -> bool) -> &Client {
+        let (before, after) = self.0.split_at(usize::from_le_bytes(clock::random()) % self.0.len());
+        after.iter().chain(before).find(|shard| answers(shard)).unwrap_or(&after[0])
     }
 
     /// Pays on the shard of [`Shards::for_transfer`]. What the keys lack there moves first, with
