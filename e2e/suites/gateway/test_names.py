@@ -2,6 +2,7 @@
 
 import json
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -95,6 +96,15 @@ class Names(WithLedger):
         self.assertEqual((names(new), new.get("balances")["items"]), (everybody, before))
         self.assertLessEqual({row["amount"] for row in old.get("balances")["items"]}, {"0"})
         self.assertEqual(counterparties(new, "treasury"), [[]], "the names of another secret")
+
+    def test_two_replicas_keep_the_same_new_names_at_once(self) -> None:
+        config = configure(self.stack)
+        replicas = [self.serve(config, number) for number in range(2)]
+        with ThreadPoolExecutor(24) as pool:
+            list(pool.map(lambda at: replicas[at % 2].create("treasury", "1", to=f"users:{at % 3}"), range(48)))
+        self.assertEqual(names(replicas[0]), ["treasury", "users:0", "users:1", "users:2"])
+        for log in config.parent.glob("*.log"):
+            self.assertNotIn("are not kept", log.read_text())
 
     def test_the_pages_of_a_sum_are_true_at_one_height(self) -> None:
         api = self.serve(configure(self.stack))
