@@ -6,6 +6,7 @@ import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from hashlib import sha256
 from pathlib import Path
 
 from waiting import until
@@ -23,6 +24,7 @@ from gateways import (
     scratch,
     wait_until_ready,
 )
+from sharded import ShardedLedger, ShardedReplica
 
 ARCHIVE = Path(__file__).parents[3] / "node/tests/released/23286790.tar.gz"
 ARCHIVE_PORT = 17484
@@ -248,3 +250,20 @@ class Pruning(Payments):
         self.api.post("accounts/reader/reader-key", {})
         seal = [{"field": "metadata.note", "readers": ["reader"]}]
         self.api.post("transfers", self.payment(metadata={"note": "secret"}, seal=seal))
+
+
+class Shards(Payments):
+    def test_a_key_is_closed_on_every_shard_or_not_called_closed(self) -> None:
+        stack = self.enterContext(ExitStack())
+        ledger = ShardedLedger(stack, BASE_PORT + 80)
+        self.api = Caller(ShardedReplica(stack, configure(stack), BASE_PORT + 72, ledger.list).port)
+        wait_until_ready(self.api.port + 1)
+        self.asset = self.api.create("bank", "1000")
+        paid = self.api.post("transfers", self.payment(), "paid")
+        self.assertEqual(ids_of(self.close("paid")), ids_of(paid))
+        self.assertEqual(self.close("shut"), {"closed": True})
+        self.assertEqual(self.api.ask("POST", "transfers", self.payment(), "shut").problem, CLOSED)
+        path = f"/api/v2/idempotency-keys/{self.api.get('accounts/bank')['public_key']}/{sha256(b'shut').hexdigest()}"
+        self.assertEqual([request(port, "GET", path).status for port in ledger.ports], [200, 200])
+        ledger.validators[1].stop()
+        self.assertEqual(self.api.ask("POST", "accounts/bank/closed-keys", {"key": "open"}).status, 503)
