@@ -154,7 +154,9 @@ class Lists(unittest.TestCase):
         answer = self.api.post("writes", body)
         self.assertEqual(outcomes(answer), [200, ("REVISION_CONFLICT", "writes[1].update_record.if_match"), 200])
         alone = self.api.ask("PUT", f"records/{record}", {"owner": "clerk", "data": {"n": 2}}, "second", If_Match='"1"')
-        self.assertEqual((alone.json, alone.headers["ETag"]), (answer["items"][0]["result"], answer["items"][0]["etag"]))
+        self.assertEqual(
+            (alone.json, alone.headers["ETag"]), (answer["items"][0]["result"], answer["items"][0]["etag"])
+        )
 
     def test_an_atomic_list_is_made_whole_and_once_or_not_at_all(self) -> None:
         money, points = self.api.create("buyer", "30"), self.api.create("rewards", "5")
@@ -199,7 +201,10 @@ class Lists(unittest.TestCase):
         self.assertEqual(self.api.get("accounts/nobody/balances")["items"], [])
 
     def test_each_write_needs_its_grant_and_an_atomic_list_one_for_all(self) -> None:
-        config, key = configure(self.stack, GRANTS), json.loads(run("key", "api", "--name", "shop", "-o", "json").stdout)
+        config, key = (
+            configure(self.stack, GRANTS),
+            json.loads(run("key", "api", "--name", "shop", "-o", "json").stdout),
+        )
         config.with_name("api-keys.toml").write_text(key["line"])
         replica = Replica(self.stack, config, PORT + 12, self.ledger.urls)
         shop = Caller(replica.port, key["key"])
@@ -207,7 +212,9 @@ class Lists(unittest.TestCase):
         writes = [pay(asset, "tills:1", "safe", "1"), create("safe", {})]
         answer = shop.post("writes", each(*writes, pay(asset, "safe", "tills:1", "1")))
         self.assertEqual(outcomes(answer), [200, 200, ("FORBIDDEN", "writes[2].transfer.from")])
-        self.assertEqual(shop.ask("POST", "writes", atomic(*writes)).problem, (403, "FORBIDDEN", "writes[1].create_asset"))
+        self.assertEqual(
+            shop.ask("POST", "writes", atomic(*writes)).problem, (403, "FORBIDDEN", "writes[1].create_asset")
+        )
         shop.post("writes", atomic(writes[0], create("tills:2", {})))
         for action, count in ("transfer", 2), ("create", 3):
             series = f'cairn_gateway_writes_total{{action="{action}",outcome="committed"}}'
@@ -221,7 +228,9 @@ class Lists(unittest.TestCase):
         self.assertEqual(sum("has not waited" not in item["problem"]["detail"] for item in items[1::2]), 16)
 
     def test_empty_values_count_as_left_out_and_the_latest_time_is_named(self) -> None:
-        asset = self.api.post("assets", {"issuer": "php", "data": [], "amount": "2", "metadata": [], "seal": {}})["asset_id"]
+        asset = self.api.post("assets", {"issuer": "php", "data": [], "amount": "2", "metadata": [], "seal": {}})[
+            "asset_id"
+        ]
         hold = {"asset": asset, "from": "php", "to": "shop", "amount": "1", "until": "9999-12-31T23:59:59Z"}
         self.assertIn("at most 9999-12-30T22:00:00Z", self.api.ask("POST", "holds", hold).json["detail"])
 
