@@ -83,9 +83,7 @@ class Shards(unittest.TestCase):
         """What an account has on each shard."""
         key = self.api.get(f"accounts/{owner}")["public_key"]
         lists = [request(port, "GET", f"/api/v2/accounts/{key}/balances").json["items"] for port in self.ledger.ports]
-        return [
-            sum(int(row["own"]) for row in items if row.get("home", row)["asset_id"] == asset) for items in lists
-        ]
+        return [sum(int(row["own"]) for row in items if row.get("home", row)["asset_id"] == asset) for items in lists]
 
     def frozen(self, owner: str) -> list[bool]:
         key = self.api.get(f"accounts/{owner}")["public_key"]
@@ -232,7 +230,9 @@ class Shards(unittest.TestCase):
                 self.assertEqual(shown, wanted, (query, limit))
         for query, amounts in (("limit=1", ("20", "5")), (f"until={middle}&limit=1", ("45", "7"))):
             found = rows(self.api, f"accounts/max/balances?{query}")
-            self.assertCountEqual([(row["asset_id"], row["amount"]) for row in found], zip((one, two), amounts, strict=True))
+            self.assertCountEqual(
+                [(row["asset_id"], row["amount"]) for row in found], zip((one, two), amounts, strict=True)
+            )
         cursor = self.api.get("accounts/max/statement?limit=1")["next"]
         for path in (f"ned/statement?cursor={cursor}", f"max/balances?cursor={cursor}", "max/holds?cursor=x"):
             self.assertEqual(self.api.ask("GET", f"accounts/{path}").problem, (400, "CURSOR_INVALID", "cursor"))
@@ -266,7 +266,10 @@ class Shards(unittest.TestCase):
         with ExitStack() as stack:
             replica = Replica(stack, self.config, BASE_PORT + 24, f"http://127.0.0.1:{BASE_PORT}")
             api = Caller(replica.port)
-            for answer in (api.ask("POST", "assets", {"issuer": "a", "data": {}}), api.ask("GET", "accounts/a/balances")):
+            for answer in (
+                api.ask("POST", "assets", {"issuer": "a", "data": {}}),
+                api.ask("GET", "accounts/a/balances"),
+            ):
                 self.assertEqual(answer.problem, (503, "LEDGER_UNAVAILABLE", None))
                 self.assertIn("--shards", answer.json["detail"])
             self.assertEqual(request(replica.port + 1, "GET", "/readyz").status, 503)
@@ -280,7 +283,9 @@ class Alone(unittest.TestCase):
     def test_dev_serves_a_gateway_for_its_shards(self) -> None:
         folder = scratch(self.stack)
         flags = [f"--data-dir={folder}", f"--base-port={BASE_PORT + 40}", "--shards=2", "--validators=1"]
-        Process(self.stack, folder / "dev.log", "dev", *flags, f"--gateway=127.0.0.1:{BASE_PORT + 50}").wait_for("\nready\n")
+        Process(self.stack, folder / "dev.log", "dev", *flags, f"--gateway=127.0.0.1:{BASE_PORT + 50}").wait_for(
+            "\nready\n"
+        )
         api = Caller(BASE_PORT + 50)
         self.assertEqual(api.balances(api.create("ann", "10"), "ann"), ["10"])
 
@@ -312,7 +317,9 @@ class Alone(unittest.TestCase):
         wait_until_ready(port + 2)
         until(
             "it has pruned",
-            lambda: request(port, "GET", "/api/v2/status").json.get("pruning", {}).get("pruned_to", 0) >= last["height"],
+            lambda: (
+                request(port, "GET", "/api/v2/status").json.get("pruning", {}).get("pruned_to", 0) >= last["height"]
+            ),
         )
         self.assertEqual(read(), before)
         self.assertEqual(api.ask("GET", f"accounts/ann/balances?until={FAR}").problem[:2], (410, "PRUNED"))
