@@ -86,8 +86,12 @@ class Payments(unittest.TestCase):
         parts = [{"data": {"serial": "A", "carat": 3}}, {"data": {"serial": "B", "carat": 1}, "files": [FILE]}]
         split = {"asset": stone, "from": "dealer", "amount": "1", "issuer": "mint", "parts": parts}
         heavy = {"data": {"serial": "C", "carat": 5}}
-        self.assertEqual(self.api.ask("POST", "splits", split | {"parts": [heavy]}).problem[1:], ("CLASS_CONSERVED", "parts"))
-        self.assertEqual(self.api.ask("POST", "splits", split | {"issuer": None}).problem[1:], ("CLASS_ISSUER", "issuer"))
+        self.assertEqual(
+            self.api.ask("POST", "splits", split | {"parts": [heavy]}).problem[1:], ("CLASS_CONSERVED", "parts")
+        )
+        self.assertEqual(
+            self.api.ask("POST", "splits", split | {"issuer": None}).problem[1:], ("CLASS_ISSUER", "issuer")
+        )
         made = self.once("splits", split, {"parts": parts[:1]})
         self.assertEqual([retirement["asset_id"] for retirement in made["retirements"]], [stone])
         terms = self.terms(made["parts"][1])
@@ -143,7 +147,9 @@ class Payments(unittest.TestCase):
 
     def test_only_its_issuer_revokes_an_attestation_and_only_once(self) -> None:
         asset = self.api.create("lab", "1", files=[FILE])
-        said = self.api.post("attestations", {"issuer": "lab", "about_asset": asset, "data": {"ok": 1}, "files": [FILE]})
+        said = self.api.post(
+            "attestations", {"issuer": "lab", "about_asset": asset, "data": {"ok": 1}, "files": [FILE]}
+        )
         self.assertEqual(self.terms(said)["files"], [FILE])
         path = f"attestations/{said['asset_id']}/revoke"
         self.refused(f"attestations/{asset}/revoke", {"issuer": "lab"}, 404, "NOT_FOUND", "id")
@@ -173,7 +179,9 @@ class Payments(unittest.TestCase):
         back = {"asset": asset, "from": "d", "amount": "1", "to_joint": owners}
         self.refused("transfers", back | {"to": "a"}, 400, "FIELD_VALUE", "to_joint")
         self.refused("transfers", back | {"to_joint": {"accounts": ["a", "a"]}}, 400, "FIELD_VALUE", "to_joint")
-        self.refused("transfers", back | {"to_joint": owners | {"threshold": 0}}, 400, "FIELD_VALUE", "to_joint.threshold")
+        self.refused(
+            "transfers", back | {"to_joint": owners | {"threshold": 0}}, 400, "FIELD_VALUE", "to_joint.threshold"
+        )
         self.api.post("transfers", back)
         self.assertEqual(self.balance(asset, "b")["joint"], "7")
 

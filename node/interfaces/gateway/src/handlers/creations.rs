@@ -58,7 +58,8 @@ pub(crate) fn revocation(call: &Call<'_>) -> Plan {
             Rejection::at("issuer", ErrorCode::OwnerMismatch, "has not made this attestation")
         }
         Error::Terms(cause) if matches!(**cause, TermsError::NoStatement(_)) => {
-            Rejection::at("id", ErrorCode::NotFound, "is not the id of an attestation")
+            let why = format!("is not that of an attestation: {cause}");
+            Rejection::at("id", ErrorCode::NotFound, &why)
         }
         _ => Rejection::from(error).blaming("id"),
     })?;

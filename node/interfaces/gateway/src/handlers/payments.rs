@@ -14,7 +14,7 @@ use cairn_client::{
 
 use self::{
     fields::{cosigners, files, merge_metadata, owners},
-    refusal::refusal,
+    refusal::{partly_known, refusal},
 };
 use super::{Answer, Outcome, Plan, only};
 use crate::{
@@ -156,10 +156,7 @@ pub(crate) fn group_paid(call: &Call<'_>, outcome: Outcome) -> Answer {
         places = places_of(call, &transfers, |fields| Ok(call.asset(fields)?.0))?;
     }
     let items = places.into_iter().map(|at| sent.get(at).map(Object::written));
-    let items = items.collect::<Option<_>>().ok_or_else(|| {
-        let why = "it is committed, but an `asset` has named another asset since";
-        Rejection::unknown(ErrorCode::NoQuorum, sent.first().map(|first| first.id), &why)
-    })?;
+    let items = items.collect::<Option<_>>().ok_or_else(|| partly_known(&sent))?;
     Ok(Reply { sent, ..Reply::page(items, None) })
 }
 

@@ -1,6 +1,8 @@
 //! Words the error of a payment with the field at fault, and with amounts in the decimals of their asset.
 
-use cairn_client::{Decimals, Error, PaymentError, PublicKey, TransactionId};
+use cairn_client::{
+    Decimals, Error, ErrorCode, MoveError, PaymentError, PublicKey, Sent, TransactionId,
+};
 
 use super::signer_fields;
 use crate::{
@@ -11,6 +13,7 @@ use crate::{
 
 /// `payments` are the objects of a request that have an `asset` and an `amount`.
 pub(super) fn refusal<'a>(call: &Call<'a>, payments: &[Fields<'a>], error: Error) -> Rejection {
+    let error = without_move(error);
     let Error::Payment(cause) = &error else { return error.into() };
     let sole = payments.first().filter(|first| {
         let is_same = |other: &Fields<'_>, name| other.text(name) == first.text(name);
@@ -72,6 +75,23 @@ pub(super) fn refusal<'a>(call: &Call<'a>, payments: &[Fields<'a>], error: Error
             in_field_of(rejection, sole, "amount")
         }
         _ => error.into(),
+    }
+}
+
+/// The answer to a repetition of a group of which the validators have pruned some transactions.
+pub(super) fn partly_known(sent: &[Sent]) -> Rejection {
+    let why = "the request was committed, but the validators no longer have all its transactions";
+    let mut rejection = Rejection::new(ErrorCode::Pruned, why);
+    rejection.0.id = sent.first().map(|first| first.id);
+    rejection
+}
+
+/// A move between shards that prepares a payment can fail as the payment would.
+fn without_move(error: Error) -> Error {
+    let Error::Move(failure) = error else { return error };
+    match *failure {
+        MoveError::BeforePayment(cause @ Error::Payment(_)) => cause,
+        other => other.into(),
     }
 }
 

@@ -4,7 +4,11 @@ use std::{slice, sync::Arc};
 
 use cairn_client::{Condition, Create, ErrorCode, ledger::limits::GROUP_MEMBERS_MAX};
 
-use super::{Payment, fields::optional_owners, refusal::refusal};
+use super::{
+    Payment,
+    fields::optional_owners,
+    refusal::{partly_known, refusal},
+};
 use crate::{
     call::{Call, amount},
     grants::{Action, authorize},
@@ -52,6 +56,9 @@ pub(crate) fn answer(call: &Call<'_>, outcome: Outcome) -> Answer {
             if is_of_part { rejection.in_field("parts") } else { rejection }
         })?,
     };
+    if sent.len() != parents.len() + call.body.objects("parts").len() {
+        return Err(partly_known(&sent));
+    }
     let mut retirements = Vec::from_iter(sent.iter().map(Object::written));
     let parts = retirements.split_off(parents.len());
     let answer = Object::default().list("retirements", retirements).list("parts", parts);
