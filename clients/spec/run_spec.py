@@ -35,7 +35,7 @@ def scenarios(options: argparse.Namespace) -> dict[str, Step]:
         prunes = any(step.get("do") == "prune" for step in scenario["steps"])
         assert scenario.get("alone") or not prunes, f"{name} prunes what other scenarios need: set alone = true"
     for seed in options.seeds:
-        found[f"random-{seed}"] = {"steps": Model(seed).scenario(), "gateway": Model(seed, splits=False).scenario()}
+        found[f"random-{seed}"] = {"steps": Model(seed).scenario()}
     return {name: it for name, it in found.items() if re.search(options.only, name)}
 
 
@@ -67,8 +67,8 @@ class Runner:
         outcomes = Counter[str]()
         for name, scenario in chosen.items():
             is_excused = self.client in exceptions().get(name, "").lower()
-            steps = scenario[self.client if self.client in scenario else "steps"]
-            is_excused |= self.client == "gateway" and (self.ledger.has_shards or not all(map(is_covered, steps)))
+            steps = scenario["steps"]
+            is_excused |= self.client == "gateway" and not all(map(is_covered, steps))
             is_elsewhere = self.ledger.kind not in scenario.get("on", USUAL_KINDS)
             if is_excused or is_elsewhere or scenario.get("alone", False) != alone:
                 continue

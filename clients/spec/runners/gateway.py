@@ -16,9 +16,9 @@ from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
-from cairn_client import SigningKey
+from cairn_client import SigningKey, attachment
 
 Step = dict[str, Any]
 
@@ -33,8 +33,8 @@ class ProblemError(Exception):
 
 
 class Gateway:
-    def __init__(self, cairn: str, urls: str) -> None:
-        self.cairn, self.urls, self.port = cairn, urls, 0
+    def __init__(self, cairn: str, connection: Step) -> None:
+        self.cairn, self.connection, self.port = cairn, connection, 0
         self.accounts: dict[str, str] = {}
         self.record_classes: set[str] = set()
         self.process: subprocess.Popen[bytes] | None = None
@@ -42,7 +42,8 @@ class Gateway:
     def admit(self, steps: list[Step]) -> None:
         """Makes sure that it runs, and has the signers of these steps."""
         accounts = self.accounts | {account(it): key_file(it) for it in steps if "by" in it}
-        accounts |= {account({"by": it["cosigner"]}): it["cosigner"] for it in steps if "cosigner" in it}
+        further = [step[role] for step in steps for role in ("cosigner", "issuer") if role in step]
+        accounts |= {account({"by": file}): file for file in further}
         if accounts == self.accounts and self.process:
             return
         self.stop()
@@ -55,7 +56,9 @@ class Gateway:
         lines += ["[api.limits]", "request_timeout_s = 600"]
         lines += ["[accounts]", *(f'"{name}" = "{file}"' for name, file in accounts.items())]
         (folder / "gateway.toml").write_text("\n".join(lines))
-        flags = [f"--config={folder}/gateway.toml", "--listen=127.0.0.1:0", f"--url={self.urls}", "--profile=/dev/null"]
+        shards, urls = self.connection.get("shards"), self.connection["urls"]
+        flags = [f"--config={folder}/gateway.toml", "--listen=127.0.0.1:0", "--profile=/dev/null"]
+        flags.append(f"--shards={shards}" if shards else f"--url={urls}")
         with (folder / "log").open("w") as log:
             command = [self.cairn, "gateway", *flags]
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -63,6 +66,12 @@ class Gateway:
             assert self.process.poll() is None, said
             time.sleep(0.01)
         self.port = int(found[1])
+
+    def shards(self) -> list[Step]:
+        """For each shard, the parameters that let a read pass through to it."""
+        if "shards" not in self.connection:
+            return [{}]
+        return [{"shard": shard["name"]} for shard in json.loads(Path(self.connection["shards"]).read_text())["shards"]]
 
     def stop(self) -> None:
         if self.process:
@@ -104,7 +113,9 @@ def seals(step: Step) -> list[Step]:
 
 
 def notes(step: Step) -> Step:
-    return {"metadata": step.get("metadata"), "seal": seals(step)}
+    files = {"files": [attachment(step["file"])]} if "file" in step else {}
+    merges = {"merge_metadata": step["merge_metadata"]} if "merge_metadata" in step else {}
+    return {"metadata": step.get("metadata"), "seal": seals(step)} | files | merges
 
 
 def recipients(step: Step) -> list[Step]:
@@ -126,7 +137,7 @@ def create(gateway: Gateway, step: Step) -> Step:
         return gateway.post("assets", step, content | {"issuer": issuer} | (to[0] if to else {}))
     # A creation has one recipient, so the issuer passes the shares on.
     made = gateway.post("assets", step, content | {"issuer": issuer, "amount": str(sum(it for _, it in step["to"]))})
-    transfer(gateway, {"by": step["by"], "asset": made["asset_id"], "to": step["to"]})
+    transfer(gateway, {"by": step["by"], "asset": made["asset_id"], "to": step["to"], "metadata": step.get("metadata")})
     return made
 
 
@@ -135,11 +146,62 @@ def transfer(gateway: Gateway, step: Step) -> Step:
     if "retire" in step:
         return gateway.post("retirements", step, payment | {"amount": str(step["retire"])})
     if "escrow_until" in step:
-        until = datetime.fromtimestamp(step["escrow_until"] / 1000, UTC).isoformat()
-        return gateway.post("holds", step, payment | to[0] | {"until": until})
+        return gateway.post("holds", step, payment | to[0] | {"until": time_text(step["escrow_until"])})
     if len(to) == 1:
         return gateway.post("transfers", step, payment | to[0])
     return dict(gateway.post("transfer-groups", step, {"transfers": [payment | it for it in to]})["items"][0])
+
+
+def split(gateway: Gateway, step: Step) -> Step:
+    shared = {"class": step.get("class")} | next(iter(recipients(step)), {"amount": "1"})
+    body = {"asset": step["asset"], "from": account(step), "amount": str(step["retire"])}
+    body |= {"issuer": account({"by": step.get("issuer", step["by"])})}
+    made = gateway.post("splits", step, body | {"parts": [shared | {"data": data} for data in step["parts"]]})
+    return {"ids": [member["transaction_id"] for member in made["retirements"] + made["parts"]]}
+
+
+def leg(step: Step, side: str, paid: str) -> Step:
+    """One asset of a swap. The side `paid` has the metadata."""
+    asset, amount = step[side]
+    return {"asset": asset, "amount": str(amount), "metadata": step.get("metadata") if side == paid else None}
+
+
+def offer(gateway: Gateway, step: Step) -> Step:
+    given = leg(step, "give", "get") | {"from": account(step), "to_address": step["with"]}
+    asked = leg(step, "get", "get") | {"from_address": step["with"], "to": account(step)}
+    body = {"writes": [{"transfer": given}], "asks": [asked], "until": time_text(step["until"])}
+    return {"offer": gateway.post("offers", step, body)["offer"]}
+
+
+def accept(gateway: Gateway, step: Step) -> Step:
+    agreement = {"account": account(step), "gives": [leg(step, "give", "give")], "gets": [leg(step, "get", "give")]}
+    signed = gateway.post("offers/countersign", step, {"offer": step["offer"], "accounts": [agreement]})
+    return {"ids": [member["transaction_id"] for member in signed["items"]]}
+
+
+def hand_over(gateway: Gateway, step: Step) -> int:
+    """The number of transactions. The gateway refuses a handover that changes nothing."""
+    try:
+        gateway.post("handovers", step, {"asset": step["asset"], "by": account(step), "to_address": step["receiver"]})
+    except ProblemError as error:
+        if "is the custodian already" in str(error):
+            return 0
+        raise
+    return 1
+
+
+def exchange_data(gateway: Gateway, step: Step) -> Step:
+    first, second = (gateway.call("GET", f"/v1/records/{step[name]}") for name in ("id", "with"))
+    updates = [
+        {"id": own["id"], "if_match": f'"{own["revision"]}"', "owner": account(step), "data": other["data"]}
+        for own, other in ((first, second), (second, first))
+    ]
+    done = gateway.post("writes", step, {"atomic": True, "writes": [{"update_record": update} for update in updates]})
+    return {"ids": [item["result"]["transaction_id"] for item in done["items"]]}
+
+
+def time_text(unix_ms: int) -> str:
+    return datetime.fromtimestamp(unix_ms / 1000, UTC).isoformat()
 
 
 def declare(gateway: Gateway, step: Step) -> Step:
@@ -179,12 +241,19 @@ def act(gateway: Gateway, step: Step) -> Step:
 
 
 def balance(gateway: Gateway, owner: str, step: Step) -> int:
-    """The player's owners are bare keys, so this passes through."""
+    """The player's owners are bare keys, so this passes through. The gateway keeps an asset's shares at its home."""
+    asset = gateway.call("GET", f"/v1/assets/{quote(step['asset'], safe='')}")["asset_id"]
+    return sum(balance_on(gateway, shard, owner, step | {"asset": asset}) for shard in gateway.shards())
+
+
+def balance_on(gateway: Gateway, shard: Step, owner: str, step: Step) -> int:
     if "until" in step:
-        query = urlencode({"asset_id": step["asset"], "until": step["until"]})
-        return int(gateway.call("GET", f"/api/v2/accounts/{owner}/balances?{query}")["items"][0]["own"])
-    height = gateway.call("GET", "/api/v2/status?current=true")["height"]
-    query = urlencode({"public_key": owner, "asset_id": step["asset"], "spent": "false", "min_height": height})
+        query = urlencode(shard | {"asset_id": step["asset"], "until": step["until"]})
+        return sum(
+            int(row["own"]) for row in gateway.call("GET", f"/api/v2/accounts/{owner}/balances?{query}")["items"]
+        )
+    height = gateway.call("GET", f"/api/v2/status?{urlencode(shard | {'current': 'true'})}")["height"]
+    query = urlencode(shard | {"public_key": owner, "asset_id": step["asset"], "spent": "false", "min_height": height})
     return sum(int(it["amount"]) for it in gateway.call("GET", f"/api/v2/outputs?{query}")["items"])
 
 
@@ -198,12 +267,24 @@ def opened(gateway: Gateway, step: Step) -> object:
 
 
 def perform(gateway: Gateway, step: Step) -> Step:
-    record, revision = f"/v1/records/{step.get('id')}", {"If-Match": f'"{step.get("revision")}"'}
+    record, revision = f"/v1/records/{quote(step.get('id', ''), safe='')}", {"If-Match": f'"{step.get("revision")}"'}
     match step["do"]:
         case "create":
             return ids(create(gateway, step))
         case "transfer":
             return ids(transfer(gateway, step))
+        case "split":
+            return split(gateway, step)
+        case "offer":
+            return offer(gateway, step)
+        case "accept":
+            return accept(gateway, step)
+        case "exchange_data":
+            return exchange_data(gateway, step)
+        case "revoke":
+            return ids(gateway.post(f"attestations/{step['id']}/revoke", step, {"issuer": account(step)}))
+        case "hand_over":
+            return {"value": hand_over(gateway, step)}
         case "declare":
             return ids(declare(gateway, step))
         case "redeclare":
@@ -249,13 +330,13 @@ def outcome(gateway: Gateway, step: Step) -> Step:
 
 
 def main() -> None:
-    gateway = Gateway(sys.argv[1], "")
+    gateway = Gateway(sys.argv[1], {})
     try:
         for step in map(json.loads, sys.stdin):
             result: Step = {}
             if step["do"] == "connect":
                 gateway.stop()
-                gateway = Gateway(sys.argv[1], step["urls"])
+                gateway = Gateway(sys.argv[1], step)
             elif step["do"] == "together":
                 gateway.admit(step["steps"])
                 with ThreadPoolExecutor(len(step["steps"])) as pool:
