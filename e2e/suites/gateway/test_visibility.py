@@ -62,9 +62,10 @@ class Visibility(unittest.TestCase):
         self.assertEqual(self.statuses("guest", salary, "?account=guest"), {404})
         self.assertEqual(self.statuses("guest", salary, "?account=treasury"), {403})
 
-    def test_a_grant_for_a_prefix_names_the_account(self) -> None:
+    def test_a_grant_for_a_prefix_shows_its_accounts(self) -> None:
         paid = self.pay("customers:1")
-        self.assertEqual(self.statuses("customers", paid, "?account=customers:1"), {200})
+        for query in ("", "?account=customers:1"):
+            self.assertEqual(self.statuses("customers", paid, query), {200})
         self.assertEqual(self.statuses("customers", self.pay("staff:2"), "?account=customers:1"), {404})
 
     def test_an_account_sees_what_others_do_with_its_shares(self) -> None:

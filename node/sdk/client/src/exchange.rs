@@ -3,12 +3,15 @@
 //! The file of a group is the JSON array of its members. It has no summary, which could lie: a [`Review`]
 //! derives the effects from the members and from the transactions that they spend.
 
+mod agreement;
 mod member;
 mod review;
 mod split;
+mod summary;
 mod swap;
 
 use cairn_ledger::{
+    idempotency::IdempotencyKey,
     ids::{ChainId, Hash},
     limits::GROUP_MEMBERS_MAX,
     terms::GroupMember,
@@ -18,13 +21,15 @@ use serde_json::value::RawValue;
 
 use self::member::{Member, with_deadline};
 pub use self::{
+    agreement::{AgreedAmount, Agreement, Direction, Found, Objection},
     review::{GroupState, Party, Review},
     split::Split,
+    summary::MemberSummary,
     swap::Swap,
 };
 use crate::{
-    Client, Prepared, PublicKey, Result, SigningKey, TermsError, classes::make_set,
-    ledger_time::check_future,
+    Client, OutputReference, Prepared, PublicKey, Result, SigningKey, TermsError,
+    classes::make_set, ledger_time::check_future,
 };
 
 /// Transactions whose hash was checked to bind them into one group, with the signatures so far.
@@ -141,9 +146,25 @@ impl Group {
         let signed = self.members().map(Prepared::signed).collect::<Option<_>>();
         signed.ok_or_else(|| TermsError::Unsigned(self.missing()).into())
     }
+
+    pub(crate) fn sign_member(&mut self, at: usize, keys: &[&SigningKey]) -> Result<usize> {
+        Ok(self.members[at].prepared.try_sign(keys)?)
+    }
+
+    /// The inputs of the members that name one of these keys.
+    pub(crate) fn spent_by(&self, keys: &[PublicKey]) -> Vec<OutputReference> {
+        let names_key = |member: &&Member| {
+            member.signers.iter().flat_map(|owners| owners.keys()).any(|key| keys.contains(&key))
+        };
+        self.members.iter().filter(names_key).flat_map(|member| member.spends.clone()).collect()
+    }
+
+    pub(crate) fn idempotency_keys(&self) -> impl Iterator<Item = IdempotencyKey> {
+        self.members.iter().filter_map(|member| member.idempotency_key)
+    }
 }
 
-fn check_size(members: usize) -> Result<()> {
+pub(crate) fn check_size(members: usize) -> Result<()> {
     match members {
         2..=GROUP_MEMBERS_MAX => Ok(()),
         _ => Err(TermsError::GroupSize(members).into()),

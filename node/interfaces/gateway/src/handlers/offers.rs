@@ -1,1 +1,74 @@
 //! Makes, reviews and countersigns lists with other parties.
+
+mod countersigning;
+mod making;
+mod shown;
+
+use cairn_client::{
+    Error, ErrorCode, ShardError,
+    writes::offers::{Offer, OfferError},
+};
+
+pub(crate) use self::{countersigning::countersign, making::make};
+use super::Answer;
+use crate::{
+    call::Call,
+    grants::{Mention, Role},
+    keys::{IDEMPOTENCY_KEY, idempotency_key},
+    rejection::{NOT_POSSIBLE, Rejection},
+    reply::Reply,
+};
+
+const OFFER: &str = "offer";
+
+/// Anybody can write an offer that spends any output, and its review then confirms a guess at the amount. So it needs a
+/// grant that deals with other parties.
+pub(crate) fn review(call: &Call<'_>) -> Answer {
+    refuse_key(call, "a review changes nothing")?;
+    if !call.sees_all() {
+        let parties = Mention { field: OFFER.to_owned(), role: Role::Recipient, name: None };
+        call.authorize_also(&[parties])?;
+    }
+    Ok(Reply::of(shown::offer(call, &read(call)?)?))
+}
+
+fn refuse_key(call: &Call<'_>, because: &str) -> Result<(), Rejection> {
+    if idempotency_key(&call.request.head.headers)?.is_none() {
+        return Ok(());
+    }
+    let why = format!("cannot be given, because {because}: repeat the request without it");
+    Err(Rejection::at(IDEMPOTENCY_KEY, ErrorCode::ParamInvalid, &why))
+}
+
+/// The field `offer`.
+fn read(call: &Call<'_>) -> Result<Offer, Rejection> {
+    let invalid = |why: &str| Rejection::at(OFFER, ErrorCode::FieldValue, why);
+    call.request.charge(1)?;
+    call.client.read_offer(call.body.required(OFFER)?).map_err(|error| match error {
+        OfferError::Client(error) if error.is_transient() => error.into(),
+        OfferError::Client(Error::Terms(error)) => invalid(&format!("is invalid: {error}")),
+        OfferError::Client(Error::Shard(error))
+            if matches!(*error, ShardError::UnknownChain(_)) =>
+        {
+            invalid(&format!("is invalid: {error}"))
+        }
+        // These errors would say what the ledger has in place of an input.
+        OfferError::Client(Error::NotFound(_) | Error::Payment(_)) | OfferError::Unfounded(_) => {
+            invalid("is invalid: it does not fit the assets and outputs of this ledger")
+        }
+        error => rejection(error, OFFER),
+    })
+}
+
+/// `field` is the cause of an error that names no other.
+fn rejection(error: OfferError, field: &str) -> Rejection {
+    match error {
+        OfferError::Client(error) | OfferError::Step(_, error) | OfferError::Asked(_, error) => {
+            error.into()
+        }
+        OfferError::Expired | OfferError::Stale(_) | OfferError::Withdrawn => {
+            Rejection::own(NOT_POSSIBLE, error).in_field(field)
+        }
+        _ => Rejection::new(ErrorCode::FieldValue, error).in_field(field),
+    }
+}

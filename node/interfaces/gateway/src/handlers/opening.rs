@@ -28,10 +28,18 @@ pub(super) fn opened(
         fields.iter_mut().for_each(|field| field.path.replace_range(..place.len(), "data"));
         whole = in_clear(&whole, &fields).into_bytes();
     }
-    let whole = json::parse(&whole, Strictness::Lenient).unwrap_or(Value::Null);
-    let members = whole.get("asset").and_then(|it| it.get("data")?.as_object());
-    let Some(mut members) = members.map(<[_]>::to_vec) else { return Ok(None) };
+    Ok(object_in(&whole, place))
+}
+
+/// The same with all envelopes, for a transaction that is not committed.
+pub(super) fn unopened(place: &str, text: &str) -> Option<String> {
+    object_in(&free_form(text, "null"), place)
+}
+
+fn object_in(whole: &[u8], place: &str) -> Option<String> {
+    let whole = json::parse(whole, Strictness::Lenient).ok()?;
+    let mut members = whole.get("asset")?.get("data")?.as_object()?.to_vec();
     let is_metadata = place == "metadata";
     members.retain(|(name, _)| !is_metadata || name != "$cairn");
-    Ok((!is_metadata || !members.is_empty()).then(|| text_of(&Value::Object(members))))
+    (!is_metadata || !members.is_empty()).then(|| text_of(&Value::Object(members)))
 }

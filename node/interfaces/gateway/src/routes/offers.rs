@@ -1,5 +1,114 @@
 //! Lists that another party countersigns.
 
 use super::*;
+use crate::handlers::offers;
 
-pub(super) static ROUTES: &[Route] = &[];
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/makeOffer", path: "/v1/offers", summary: "Sign a list of writes that counts only with transfers of other parties",
+        action: Action::External, body: Some(&MAKE), answer: Object(&OFFER),
+        handler: Handler::ListOfWrites(offers::make), ..POST },
+    Route { label: "gateway/reviewOffer", path: "/v1/offers/review", summary: "What an offer does, and whether it is open",
+        body: Some(&REVIEW), answer: Object(&OFFER), handler: Direct(offers::review), ..POST },
+    Route { label: "gateway/countersignOffer", path: "/v1/offers/countersign", summary: "Sign an offer if it does what the accounts agree to, and commit it if it is complete",
+        action: Action::Transfer, body: Some(&COUNTERSIGN), answer: Object(&OFFER),
+        handler: Direct(offers::countersign), ..POST },
+];
+
+const OFFER_TEXT: Field = required("offer", Text, "The field `offer` of an answer, unchanged");
+
+#[rustfmt::skip]
+const MAKE: Schema = Schema { name: "OfferRequest", fields: &[
+    required("writes", Writes,              "The maker's side, as in an atomic list"),
+    required("asks",   List(&Object(&ASK)), "The transfers that other parties are asked to sign. Those with the same `from_address` and `asset` become one transaction"),
+    required("until",  Time,                "The deadline, at most 30 days ahead"),
+]};
+
+#[rustfmt::skip]
+const ASK: Schema = Schema { name: "AskedTransfer", fields: &[
+    ASSET,
+    required("from_address", Address(Recipient), "The party that pays"),
+    TO, TO_ADDRESS, AMOUNT, METADATA, SEAL_FIELDS,
+]};
+
+#[rustfmt::skip]
+const REVIEW: Schema = Schema { name: "ReviewRequest", fields: &[
+    OFFER_TEXT,
+    optional("accounts", NAMES, "Accounts to show by name, if the gateway keeps no names"),
+]};
+
+#[rustfmt::skip]
+const COUNTERSIGN: Schema = Schema { name: "CountersignRequest", fields: &[
+    OFFER_TEXT,
+    required("accounts", List(&Object(&AGREEMENT)), "The accounts that sign or are paid, and all that the offer may do with them"),
+]};
+
+#[rustfmt::skip]
+const AGREEMENT: Schema = Schema { name: "Agreement", fields: &[
+    required("account", Name(Signer),          "The account"),
+    optional("gives",   List(&Object(&GIVEN)), "All that it pays, with one element for each asset"),
+    optional("gets",    List(&Object(&GOT)),   "All that it is paid, with one element for each asset"),
+]};
+
+#[rustfmt::skip]
+const GIVEN: Schema = Schema { name: "AgreedPayment", fields: &[
+    ASSET, AMOUNT,
+    optional("to",       Name(Recipient), "The only account that receives it; by default anybody may"),
+    TO_ADDRESS,
+    optional("metadata", FreeForm,        "The metadata that the account signs, as the review shows it; by default none"),
+]};
+
+#[rustfmt::skip]
+const GOT: Schema = Schema { name: "AgreedReceipt", fields: &[
+    ASSET, AMOUNT,
+    optional("metadata", FreeForm, "The metadata that the payment must have; by default any"),
+]};
+
+#[rustfmt::skip]
+const OFFER: Schema = Schema { name: "Offer", fields: &[
+    required("state",             Text,                   "`open`, `committed`, `expired`, `stale` (a party has spent shares that it needs) or `withdrawn` (its key is closed or used)"),
+    optional("items",             List(&Object(&WRITTEN)), "Its transactions, once it is committed. A repeated `POST /v1/offers` then has only those of `writes`, and no further field"),
+    optional("offer",             Text,                   "While it is open: the text for the next party, which is also a file for `cairn swap` and `cairn group`"),
+    optional("offer_id",          Id,                     "The hash that all parties sign"),
+    optional("until",             Time,                   "Its deadline"),
+    optional("missing_addresses", TEXTS,                  "While it is open: the parties that have yet to sign"),
+    optional("parties",           List(&Object(&PARTY)),  "Who pays and is paid, without the assets that it creates"),
+    optional("transactions",      List(&Object(&MEMBER)), "Its transactions, in order"),
+]};
+
+const OWN_ACCOUNT: Field =
+    optional("account", Text, "The name, if it is an account of this gateway");
+const OWNERS: Field = required("addresses", TEXTS, "One owner, or several that own together");
+
+#[rustfmt::skip]
+const PARTY: Schema = Schema { name: "OfferParty", fields: &[
+    OWNERS, OWN_ACCOUNT,
+    required("gives", List(&Object(&SUM)), "What it pays, without change"),
+    required("gets",  List(&Object(&SUM)), "What it is paid"),
+]};
+
+#[rustfmt::skip]
+const SUM: Schema = Schema { name: "OfferAmount", fields: &[
+    ASSET_ID,
+    required("amount", Amount, "The sum, in the decimals of the asset's class"),
+    optional("class",  Text,   "The asset's class. Anybody can create a copy of an asset that has none"),
+]};
+
+#[rustfmt::skip]
+const MEMBER: Schema = Schema { name: "OfferTransaction", fields: &[
+    required("operation", Text,                   "`CREATE` or `TRANSFER`"),
+    optional("asset_id",  Id,                     "The asset; left out if the transaction creates it"),
+    optional("class",     Text,                   "The class of what it creates"),
+    required("signers",   TEXTS,                  "The addresses that its inputs name"),
+    required("outputs",   List(&Object(&OUTPUT)), "Who gets how much, the change included"),
+    optional("terms",     TEXTS,                  "The names of its further terms, such as `escrow` or `revision`"),
+    optional("data",      FreeForm,               "The data of a creation"),
+    SHOWN_METADATA,
+]};
+
+#[rustfmt::skip]
+const OUTPUT: Schema = Schema { name: "OfferOutput", fields: &[
+    required("amount",  Amount,  "Its amount"),
+    OWNERS, OWN_ACCOUNT,
+    optional("retired", Boolean, "True if it leaves circulation"),
+]};

@@ -1,8 +1,9 @@
 //! Reads a member of a group. The ledger's parser needs signatures, which a member may still lack.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_ledger::{
+    idempotency::IdempotencyKey,
     ids::ChainId,
     json::{self, Strictness, Value},
     terms::Terms,
@@ -11,10 +12,13 @@ use cairn_ledger::{
 use serde_json::value::RawValue;
 
 use crate::{
-    Condition, OutputReference, PaymentError, Prepared, Result, Share, TermsError, TransactionId,
-    condition_of,
+    Condition, OutputReference, PaymentError, Prepared, PublicKey, Result, Share, TermsError,
+    TransactionId, condition_of,
     terms::{terms_in, text_of},
 };
+
+/// The terms that each member of a swap may have.
+const USUAL_TERMS: [&str; 4] = ["chain", "until", "group", "salt"];
 
 /// A prepared CREATE or TRANSFER, with the fields that its signatures cover.
 #[derive(Clone, Debug)]
@@ -28,8 +32,12 @@ pub(super) struct Member {
     pub(super) signers: Vec<Condition>,
     pub(super) outputs: Vec<Share>,
     pub(super) terms: Terms,
-    /// Whether it has any term but those that each member of a swap has.
-    pub(super) has_further_terms: bool,
+    /// Whether each output lists the keys of its condition. Balances go by the list, and spending by the condition.
+    pub(super) lists_its_owners: bool,
+    /// The names of its terms, without those that each member of a swap has.
+    pub(super) further_terms: Vec<String>,
+    pub(super) idempotency_key: Option<IdempotencyKey>,
+    pub(super) data: Option<String>,
     pub(super) metadata: String,
 }
 
@@ -55,6 +63,10 @@ impl Member {
                 ),
                 _ => return None,
             };
+        let outputs = value.get("outputs")?.as_array()?;
+        let reserved = metadata.get("$cairn");
+        let members = reserved.and_then(Value::as_object).unwrap_or_default();
+        let names = members.iter().map(|(name, _)| name.to_string());
         Some(Self {
             prepared,
             asset,
@@ -63,14 +75,12 @@ impl Member {
                 .iter()
                 .map(|input| condition_of(&text_of(input.get("fulfillment")?)))
                 .collect::<Option<_>>()?,
-            outputs: value.get("outputs")?.as_array()?.iter().map(share).collect::<Option<_>>()?,
+            outputs: outputs.iter().map(share).collect::<Option<_>>()?,
             terms,
-            has_further_terms: (metadata
-                .get("$cairn")
-                .and_then(Value::as_object)
-                .unwrap_or_default()
-                .iter())
-            .any(|(name, _)| !["chain", "until", "group", "salt"].contains(&&**name)),
+            lists_its_owners: outputs.iter().all(|output| lists_its_owners(output) == Some(true)),
+            further_terms: names.filter(|name| !USUAL_TERMS.contains(&name.as_str())).collect(),
+            idempotency_key: reserved.and_then(idempotency_key),
+            data: value.get("asset")?.get("data").filter(|data| !data.is_null()).map(text_of),
             metadata: text_of(metadata),
         })
     }
@@ -116,5 +126,20 @@ fn share(output: &Value<'_>) -> Option<Share> {
     Some(Share {
         amount: output.get("amount")?.as_str()?.parse().ok()?,
         condition: condition_of(&text_of(output.get("condition")?.get("details")?))?,
+    })
+}
+
+fn lists_its_owners(output: &Value<'_>) -> Option<bool> {
+    let listed = output.get("public_keys")?.as_array()?.iter();
+    let listed: Option<BTreeSet<PublicKey>> =
+        listed.map(|key| key.as_str()?.parse().ok()).collect();
+    Some(listed? == share(output)?.condition.keys().into_iter().collect())
+}
+
+fn idempotency_key(terms: &Value<'_>) -> Option<IdempotencyKey> {
+    let term = terms.get("idempotency")?;
+    Some(IdempotencyKey {
+        payer: term.get("payer")?.as_str()?.parse().ok()?,
+        hash: term.get("key")?.as_str()?.parse().ok()?,
     })
 }

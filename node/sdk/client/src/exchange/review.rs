@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use cairn_ledger::transaction::{admit, build::Spend, group::leading};
 
-use super::{Group, Member};
+use super::{Direction, Group, Member};
 use crate::{
     Client, Condition, Error, Fault, Height, Origin, OutputReference, PaymentError, PublicKey,
     Result, Sent, TermsError, TransactionId, Unspent, transfer::output_of, unspent::sum,
@@ -23,6 +23,8 @@ pub struct Review {
     pub assets: BTreeMap<TransactionId, Origin>,
     /// Its state, which is the word of one validator.
     pub state: GroupState,
+    /// The outputs that it spends.
+    inputs: BTreeMap<OutputReference, Unspent>,
 }
 
 /// The owners of inputs or outputs of a group.
@@ -30,8 +32,8 @@ pub struct Review {
 pub struct Party {
     /// One key, or several that own together.
     pub owners: Condition,
-    /// Outputs less inputs, by asset.
-    changes: BTreeMap<TransactionId, i128>,
+    /// Outputs less inputs, by asset and index of the member.
+    changes: BTreeMap<(TransactionId, usize), i128>,
 }
 
 /// Whether a group can be committed.
@@ -50,17 +52,34 @@ pub enum GroupState {
 impl Party {
     /// The amount of each asset that it loses. Change does not count.
     pub fn gives(&self) -> BTreeMap<TransactionId, u128> {
-        self.changes(i128::is_negative)
+        self.net(i128::is_negative)
     }
 
     /// The amount of each asset that it gains, except assets that the group creates.
     pub fn gets(&self) -> BTreeMap<TransactionId, u128> {
-        self.changes(i128::is_positive)
+        self.net(i128::is_positive)
     }
 
-    fn changes(&self, counts: fn(i128) -> bool) -> BTreeMap<TransactionId, u128> {
-        let changes = self.changes.iter().filter(|(_, change)| counts(**change));
-        changes.map(|(asset, change)| (*asset, change.unsigned_abs())).collect()
+    /// The sum that it pays, or is paid, of each asset. What one member pays back does not lessen the payment of another.
+    #[doc(hidden)]
+    pub fn sums(&self, direction: Direction) -> BTreeMap<TransactionId, u128> {
+        let sign = if direction == Direction::Gives { -1 } else { 1 };
+        let mut sums = BTreeMap::new();
+        for ((asset, _), change) in &self.changes {
+            if change.signum() == sign {
+                *sums.entry(*asset).or_default() += change.unsigned_abs();
+            }
+        }
+        sums
+    }
+
+    fn net(&self, counts: fn(i128) -> bool) -> BTreeMap<TransactionId, u128> {
+        let mut net = BTreeMap::new();
+        for ((asset, _), change) in &self.changes {
+            *net.entry(*asset).or_default() += change;
+        }
+        let counted = net.into_iter().filter(|(_, change)| counts(*change));
+        counted.map(|(asset, change): (_, i128)| (asset, change.unsigned_abs())).collect()
     }
 }
 
@@ -72,6 +91,26 @@ impl Review {
             GroupState::Expired => Err(TermsError::DeadlinePassed(self.group.until).into()),
             GroupState::Stale(output) => Err(TermsError::Stale(output).into()),
         }
+    }
+
+    /// The first transfer that no validator commits, because it has another sum than its inputs, or a signer who does
+    /// not own them and acts for nobody.
+    pub(crate) fn first_unfounded(&self) -> Option<usize> {
+        self.group.members.iter().position(|member| {
+            let spent: u128 = self.spent_in(member).map(|input| u128::from(input.amount)).sum();
+            let paid: u128 = member.outputs.iter().map(|share| u128::from(share.amount)).sum();
+            let acts_for_owners =
+                member.further_terms.iter().any(|term| ["authority", "edit"].contains(&&**term));
+            let is_owned =
+                member.signers.iter().zip(self.spent_in(member)).all(|(claim, input)| {
+                    claim.keys().iter().all(|key| input.spend.condition.keys().contains(key))
+                });
+            !member.spends.is_empty() && (spent != paid || !(is_owned || acts_for_owners))
+        })
+    }
+
+    pub(super) fn spent_in(&self, member: &Member) -> impl Iterator<Item = &Unspent> {
+        member.spends.iter().map(|output| &self.inputs[output])
     }
 }
 
@@ -100,7 +139,8 @@ impl Client {
             None if group.until <= self.ledger_time_ms()? => GroupState::Expired,
             None => spent.map_or(GroupState::Open, GroupState::Stale),
         };
-        Ok(Review { parties: parties(&group, &inputs), group, assets, state })
+        let inputs = inputs.into_iter().map(|input| (input.spend.output, input)).collect();
+        Ok(Review { parties: parties(&group, &inputs), group, assets, state, inputs })
     }
 
     /// The spent outputs as their own transactions have them, or else as the state has.
@@ -252,23 +292,27 @@ fn claimed_inputs(member: &Member, asset: TransactionId) -> Option<Vec<Unspent>>
     member.signers.iter().all(|it| it == condition).then(|| inputs.collect())
 }
 
-fn parties(group: &Group, inputs: &[Unspent]) -> Vec<Party> {
+fn parties(group: &Group, inputs: &BTreeMap<OutputReference, Unspent>) -> Vec<Party> {
     let mut parties: Vec<Party> = Vec::new();
-    let mut add = |owners: &Condition, asset, change: i128| match parties
+    let mut add = |owners: &Condition, place, change: i128| match parties
         .iter_mut()
         .find(|party| party.owners == *owners)
     {
-        Some(party) => *party.changes.entry(asset).or_default() += change,
-        None => parties.push(Party { owners: owners.clone(), changes: [(asset, change)].into() }),
+        Some(party) => *party.changes.entry(place).or_default() += change,
+        None => parties.push(Party { owners: owners.clone(), changes: [(place, change)].into() }),
     };
-    for input in inputs {
-        add(&input.spend.condition, input.asset, -i128::from(input.amount));
+    for (at, member) in group.members.iter().enumerate() {
+        for input in member.spends.iter().map(|output| &inputs[output]) {
+            add(&input.spend.condition, (input.asset, at), -i128::from(input.amount));
+        }
     }
-    for member in &group.members {
+    for (at, member) in group.members.iter().enumerate() {
         let Some(asset) = member.asset else { continue };
-        for (_, output) in (0..).zip(&member.outputs).filter(|it| member.terms.retire != Some(it.0))
-        {
-            add(&output.condition, asset, output.amount.into());
+        let leaving = [member.terms.retire, member.terms.lock.as_ref().map(|lock| lock.output)];
+        for (index, output) in (0..).zip(&member.outputs) {
+            if !leaving.contains(&Some(index)) {
+                add(&output.condition, (asset, at), output.amount.into());
+            }
         }
     }
     parties

@@ -112,7 +112,7 @@ impl Client {
     }
 
     /// Otherwise only the other party would learn that the class refuses the offer.
-    fn check_metadata(&self, asset: &TransactionId, metadata: &str) -> Result<()> {
+    pub(crate) fn check_metadata(&self, asset: &TransactionId, metadata: &str) -> Result<()> {
         let schema = self.class_of_asset(asset)?.and_then(|class| class.metadata_schema);
         let Some(schema) = schema else { return Ok(()) };
         schema.check(&value_of("metadata", metadata)?, "metadata").map_err(Error::refused)
@@ -165,7 +165,7 @@ impl Review {
 }
 
 /// The canonical text of the caller's part of metadata.
-fn without_terms(metadata: &str) -> Result<String> {
+pub(super) fn without_terms(metadata: &str) -> Result<String> {
     let mut members = value_of("metadata", metadata)?.as_object().unwrap_or_default().to_vec();
     let mut text = Vec::new();
     members.retain(|(name, _)| name != "$cairn");
@@ -174,8 +174,11 @@ fn without_terms(metadata: &str) -> Result<String> {
 }
 
 /// An idempotency key would be used up in the name of the party that accepts, and a revision would change what it gets.
+/// The key of a member that has all its signatures is the maker's own.
 fn is_plain_transfer(member: &Member) -> bool {
-    !member.spends.is_empty() && !member.has_further_terms
+    let is_makers_key =
+        |term: &String| term == "idempotency" && member.prepared.missing().is_none();
+    !member.spends.is_empty() && member.further_terms.iter().all(is_makers_key)
 }
 
 #[cfg(test)]
