@@ -1,9 +1,9 @@
 // Pays a payment back once, as its receiver or as the authority of its class.
 import { perform } from './acts.js'
-import { type Condition, keysOf } from './conditions.js'
+import { type Condition, keysOf, uriOf } from './conditions.js'
 import { hasCode, PaymentError } from './errors.js'
 import { senderOf } from './escrows.js'
-import { isSameShare, useOf } from './idempotency.js'
+import { useOf } from './idempotency.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { checkOptions, ownMetadata } from './options.js'
 import type { Transfer } from './payment.js'
@@ -27,6 +27,17 @@ interface Reversal {
   returned: Share
 }
 
+interface Repaid {
+  left: bigint
+  /** The repayment that has left nothing. */
+  completion?: Sent
+  /** The number of the receiver's first unused idempotency key. */
+  number: number
+}
+
+/** The length of the receiver's series of idempotency keys for a payment. Each refund of a part has used one. */
+const KEYS = 101
+
 export async function reverse(
   client: Reads,
   signers: [Signer, ...Signer[]],
@@ -46,35 +57,51 @@ export async function reverse(
   const reason = `reversal of ${id}`
   const ofAuthority = `${reason} to ${receiver}`
   const authority = await keysEver(client, standing)
-  const keys = [idempotencyKey(receiver, reason), ...authority.map((it) => idempotencyKey(it, ofAuthority))]
-  const earlier = await earlierReversal(client, reversal, keys)
-  if (earlier) return earlier
+  const keys = authority.map((it) => idempotencyKey(it, ofAuthority))
+  const { left, completion, number } = await repaid(client, reversal, reason, keys)
+  if (completion) return completion
   if (metadata && signer !== receiver)
     throw new TypeError('the reversal by an authority has only its reason: leave out metadata')
   const terms = { reverses: (await hasProtocol(client, 5)) ? id : undefined }
-  const payBack = (metadata: object | null) => pay({ asset, ...returned, metadata, idempotencyKey: reason }, terms)
+  const rest = { to: returned.to, amount: left }
+  const name = numbered(reason, number)
+  const payBack = (metadata: object | null) => pay({ asset, ...rest, metadata, idempotencyKey: name }, terms)
   const unmarked = (error: unknown) => (hasCode(error, 'CLASS_SCHEMA') ? payBack(metadata) : Promise.reject(error))
   try {
     if (signer === receiver) return await payBack({ ...metadata, reverses: id }).catch(unmarked)
-    const act = { asset, from: receiver, ...returned, reason, idempotencyKey: ofAuthority, ...terms }
+    const act = { asset, from: receiver, ...rest, reason, idempotencyKey: ofAuthority, ...terms }
     return (await perform(client, act, signers))[0] as Sent
   } catch (error) {
     // Another signer may have been faster.
-    const found = client.currentHeight().then(() => earlierReversal(client, reversal, keys))
-    return (await found.catch(() => undefined)) ?? Promise.reject(error)
+    const found = client.currentHeight().then(() => repaid(client, reversal, reason, keys))
+    return (await found.catch(() => undefined))?.completion ?? Promise.reject(error)
   }
 }
 
-async function earlierReversal(
+function numbered(reason: string, number: number): string {
+  return number === 1 ? reason : `${reason} number ${number}`
+}
+
+async function repaid(
   client: Reads,
   reversal: Reversal,
-  keys: ReturnType<typeof idempotencyKey>[],
-): Promise<Sent | undefined> {
-  for (const key of keys) {
+  reason: string,
+  ofAuthority: ReturnType<typeof idempotencyKey>[],
+): Promise<Repaid> {
+  const found: Repaid = { left: reversal.returned.amount, number: 1 }
+  const countIfUsed = async (key: ReturnType<typeof idempotencyKey>) => {
     const use = await useOf(client, key)
-    if (use && paysBack(use.earlier, reversal)) return { ...sentOf(use.answer.json(), use.earlier), resubmitted: true }
+    if (!use) return false
+    found.left -= paidBack(use.earlier, reversal)
+    if (found.left <= 0n) found.completion = { ...sentOf(use.answer.json(), use.earlier), resubmitted: true }
+    return true
   }
-  return undefined
+  while (!found.completion && found.number <= KEYS) {
+    if (!(await countIfUsed(idempotencyKey(reversal.receiver, numbered(reason, found.number))))) break
+    found.number++
+  }
+  for (const key of ofAuthority) if (!found.completion) await countIfUsed(key)
+  return found
 }
 
 async function reversalOf(client: Reads, id: string, signer: PublicKey, owner?: PublicKey): Promise<Reversal> {
@@ -125,10 +152,10 @@ async function keysEver(client: Reads, { class: first, rules }: Standing): Promi
   return [...new Set(keys)]
 }
 
-/** A receiver could use the idempotency key for something else. */
-function paysBack({ asset, fields, terms }: Signed, reversal: Reversal): boolean {
-  const isPlain = terms.retire === undefined && !terms.move
-  return isPlain && asset === reversal.asset && sharesOf(fields).some((it) => isSameShare(it, reversal.returned))
+/** A receiver could use an idempotency key for something else, so only the shares that reach the payer count. */
+function paidBack({ asset, fields, terms }: Signed, reversal: Reversal): bigint {
+  if (asset !== reversal.asset || terms.retire !== undefined || terms.move) return 0n
+  return sum(sharesOf(fields).filter((share) => uriOf(share.to) === uriOf(reversal.returned.to)))
 }
 
 function notReversible(payment: string, why: string): PaymentError {

@@ -21,6 +21,9 @@ from .standing import standing
 from .terms import key_of, own_metadata
 from .transaction import Parsed, Share
 
+# The length of the receiver's series of idempotency keys for a payment. Each refund of a part has used one.
+_KEYS = 101
+
 
 @dataclass(frozen=True)
 class _Reversal:
@@ -30,12 +33,24 @@ class _Reversal:
 
     @property
     def text(self) -> str:
-        """The receiver's idempotency key, and the authority's reason."""
+        """The receiver's first idempotency key, and the authority's reason."""
         return f"reversal of {self.payment.id}"
 
     @property
     def key_of_authority(self) -> str:
         return f"{self.text} to {self.receiver}"
+
+    def key_of_receiver(self, number: int) -> str:
+        return self.text if number == 1 else f"{self.text} number {number}"
+
+
+@dataclass
+class _Repaid:
+    left: int
+    # The repayment that has left nothing.
+    completion: Sent | None = None
+    # The number of the receiver's first unused idempotency key.
+    number: int = 1
 
 
 def reverse(
@@ -46,7 +61,7 @@ def reverse(
     metadata: Json | None = None,
     owner: str | None = None,
 ) -> Flow[Sent]:
-    """Pay back all that a receiver got in a transfer. Repeating the call adds nothing.
+    """Pay back all that a receiver got in a transfer, less its refunds of parts. Repeating the call adds nothing.
 
     The receiver signs, or else the authority, which names one of several receivers in `owner`.
     """
@@ -62,22 +77,25 @@ def reverse(
             payment, f"{key.public} has received nothing in it, and is no key of an authority"
         )
     keys_ever = yield from _keys_ever(session, now)
-    if earlier := (yield from _earlier(session, reversal, keys_ever)):
-        return earlier
+    repaid = yield from _repaid(session, reversal, keys_ever)
+    if repaid.completion:
+        return repaid.completion
     if own and key.public != reversal.receiver:
         raise ValueError("the reversal by an authority has only its reason: leave out `metadata`")
     try:
-        return (yield from _repay(session, reversal, [key, *more], own))
+        return (yield from _repay(session, reversal, repaid, [key, *more], own))
     except (Rejected, PaymentError):
         # Another signer may have been faster.
         yield from session.current_height()
-        if earlier := (yield from _earlier(session, reversal, keys_ever)):
+        if earlier := (yield from _repaid(session, reversal, keys_ever)).completion:
             return earlier
         raise
 
 
-def _repay(session: Session, reversal: _Reversal, keys: Sequence[Signer], metadata: Json) -> Flow[Sent]:
-    id, asset, (payer, amount) = reversal.payment.id, reversal.payment.asset, reversal.returned
+def _repay(
+    session: Session, reversal: _Reversal, repaid: _Repaid, keys: Sequence[Signer], metadata: Json
+) -> Flow[Sent]:
+    id, asset, (payer, _) = reversal.payment.id, reversal.payment.asset, reversal.returned
     term = id if (yield from session.has_protocol(5)) else None
     if keys[0].public != reversal.receiver:
         act = Act(
@@ -85,14 +103,15 @@ def _repay(session: Session, reversal: _Reversal, keys: Sequence[Signer], metada
             payer,
             reversal.receiver,
             reversal.text,
-            amount=amount,
+            amount=repaid.left,
             idempotency_key=reversal.key_of_authority,
             reverses=term,
         )
         return (yield from perform(session, act, keys))[0]
 
     def pay(metadata: Json) -> Flow[Sent]:
-        back = Transfer(asset, to=[reversal.returned], metadata=metadata, idempotency_key=reversal.text)
+        name = reversal.key_of_receiver(repaid.number)
+        back = Transfer(asset, to=[Share(payer, repaid.left)], metadata=metadata, idempotency_key=name)
         payment = yield from payment_of(session, back, [it.public for it in keys], keys[0], reverses=term)
         return (yield from payment.pay(keys))
 
@@ -164,16 +183,30 @@ def _keys_ever(session: Session, now: models.Standing) -> Flow[list[str]]:
     return sorted(keys)
 
 
-def _earlier(session: Session, reversal: _Reversal, authority: Sequence[str]) -> Flow[Sent | None]:
-    """A receiver could use the key for something else, so only a transaction that pays back counts."""
-    names = [(reversal.receiver, reversal.text), *((it, reversal.key_of_authority) for it in authority)]
-    for payer, text in names:
-        if use := (yield from use_of(session, {"payer": payer, "key": key_of(text)})):
-            made, sent = use
-            is_paid = made.asset == reversal.payment.asset and reversal.returned in made.outputs
-            if is_paid and not made.terms.keys() & {"retire", "move"}:
-                return sent
-    return None
+def _repaid(session: Session, reversal: _Reversal, authority: Sequence[str]) -> Flow[_Repaid]:
+    """A receiver could use a key for something else, so only the shares that reach the payer count."""
+    payer, total = reversal.returned
+    repaid = _Repaid(total)
+
+    def count(signer: str, text: str) -> Flow[bool]:
+        """Whether the key is used."""
+        use = yield from use_of(session, {"payer": signer, "key": key_of(text)})
+        if not use:
+            return False
+        made, sent = use
+        if made.asset == reversal.payment.asset and not made.terms.keys() & {"retire", "move"}:
+            repaid.left -= sum(amount for owner, amount in made.outputs if owner == payer)
+            repaid.completion = sent if repaid.left <= 0 else None
+        return True
+
+    while not repaid.completion and repaid.number <= _KEYS:
+        if not (yield from count(reversal.receiver, reversal.key_of_receiver(repaid.number))):
+            break
+        repaid.number += 1
+    for signer in authority:
+        if not repaid.completion:
+            yield from count(signer, reversal.key_of_authority)
+    return repaid
 
 
 def _not_reversible(payment: str, why: str) -> PaymentError:

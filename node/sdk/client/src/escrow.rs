@@ -3,8 +3,8 @@
 use cairn_ledger::transaction::build::{self, Spend};
 
 use crate::{
-    Client, OutputReference, PaymentError, Prepared, Protection, PublicKey, Result, Seals, Share,
-    Signed, SigningKey, TermsError, TransactionId, sending::checked_metadata,
+    Client, Condition, OutputReference, Parsed, PaymentError, Prepared, Protection, PublicKey,
+    Result, Seals, Share, Signed, SigningKey, TermsError, TransactionId, sending::checked_metadata,
 };
 
 /// An output that was put in escrow. It may be spent.
@@ -33,25 +33,15 @@ pub struct EscrowEnd {
     party: (&'static str, PublicKey),
     /// The shares that the party takes. The others return to the sender.
     taken: u64,
+    /// Whether both parties sign, which they can at any time.
+    is_joint: bool,
     pub(crate) metadata: String,
 }
 
 impl Client {
     /// The outputs that a transaction has put in escrow.
     pub fn escrowed_by(&self, id: &TransactionId) -> Result<Vec<Escrowed>> {
-        let maker = self.current_transaction(id)?;
-        let escrows = maker.terms().into_iter().flat_map(|terms| &terms.escrow).filter_map(|it| {
-            let output = maker.outputs().get(it.output as usize)?;
-            Some(Escrowed {
-                output: OutputReference { transaction: *id, index: it.output },
-                asset: maker.asset(),
-                amount: output.amount,
-                sender: *output.public_keys.iter().find(|key| **key != it.receiver)?,
-                receiver: it.receiver,
-                until: it.until,
-            })
-        });
-        Ok(escrows.collect())
+        Ok(escrows_in(&self.current_transaction(id)?))
     }
 
     /// Signs a claim or a refund from [`Escrowed::claim_draft`] or [`Escrowed::refund_draft`], and seals fields of its
@@ -89,6 +79,7 @@ impl Escrowed {
             escrow: *self,
             party: ("receiver", self.receiver),
             taken: self.amount,
+            is_joint: false,
             metadata: metadata.to_owned(),
         }
     }
@@ -105,6 +96,12 @@ impl Escrowed {
         } else {
             self.partial_claim_draft(0, metadata)
         }
+    }
+
+    /// The return of everything to the sender, at any time. The receiver signs first, and the sender signs too.
+    #[doc(hidden)]
+    pub fn joint_cancel_draft(&self, metadata: &str) -> EscrowEnd {
+        EscrowEnd { is_joint: true, ..self.partial_claim_draft(0, metadata) }
     }
 
     /// The transfer to the sender, for [`Client::sign_escrow_end`].
@@ -131,8 +128,26 @@ impl EscrowEnd {
         let rest = amount.checked_sub(self.taken).ok_or(too_much)?;
         let mut shares = vec![Share::to(key, self.taken), Share::to(self.escrow.sender, rest)];
         shares.retain(|share| share.amount > 0);
-        let spend = [Spend::of(key, output)];
+        let mut owners = vec![key];
+        owners.extend(self.is_joint.then_some(self.escrow.sender));
+        let spend = [Spend { output, condition: Condition::all_of(&owners), owners }];
         let draft = build::prepare(asset, checked_metadata(&self.metadata)?, &spend, &shares);
         Ok(draft.map_err(PaymentError::Build)?)
     }
+}
+
+/// The outputs that a transaction puts in escrow.
+pub fn escrows_in(maker: &Parsed) -> Vec<Escrowed> {
+    let escrows = maker.terms().into_iter().flat_map(|terms| &terms.escrow).filter_map(|term| {
+        let output = maker.outputs().get(term.output as usize)?;
+        Some(Escrowed {
+            output: OutputReference { transaction: maker.id(), index: term.output },
+            asset: maker.asset(),
+            amount: output.amount,
+            sender: *output.public_keys.iter().find(|key| **key != term.receiver)?,
+            receiver: term.receiver,
+            until: term.until,
+        })
+    });
+    escrows.collect()
 }

@@ -1,12 +1,110 @@
 //! What became of an escrow, and the return of those that have expired.
 
-use cairn_ledger::json::Value;
+use std::collections::HashMap;
 
+use cairn_ledger::json::Value;
+use serde::Deserialize;
+
+pub use crate::escrow::escrows_in;
 use crate::{
-    Client, Escrowed, PublicKey, Query, Result, Seals, TransactionId, api::Output, writes::Change,
+    Client, Condition, Error, Escrowed, Fault, Height, OutputReference, Parsed, PublicKey, Query,
+    Result, Seals, TransactionId, api::Output, writes::Change,
 };
 
+/// How an escrow has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// The receiver has taken so many shares. The others have returned to the sender.
+    Captured(u64),
+    /// The receiver has given everything back.
+    Cancelled,
+    /// The sender has taken it back after its deadline.
+    Returned,
+    /// The authority has reassigned or withdrawn it.
+    Taken,
+}
+
+impl Ending {
+    /// `None` unless the transaction spends the escrow.
+    fn of(escrow: &Escrowed, spender: &Parsed) -> Option<Self> {
+        let input = spender.inputs().iter().find(|input| input.spends == Some(escrow.output))?;
+        if spender.register_terms().is_some_and(|terms| terms.authority.is_some()) {
+            return Some(Self::Taken);
+        }
+        if !input.owners_before.contains(&escrow.receiver) {
+            return Some(Self::Returned);
+        }
+        let sender = Condition::Ed25519(escrow.sender);
+        let returned = spender.outputs().iter().filter(|output| output.condition == sender);
+        let kept = returned.fold(escrow.amount, |kept, output| kept.saturating_sub(output.amount));
+        Some(if kept == 0 { Self::Cancelled } else { Self::Captured(kept) })
+    }
+}
+
 impl Client {
+    /// The transaction that has ended an escrow, and how. `None` is the word of one validator.
+    pub fn end_of(&self, escrow: &Escrowed) -> Result<Option<(TransactionId, Ending)>> {
+        #[derive(Deserialize)]
+        struct Spender {
+            spent_by: Option<TransactionId>,
+        }
+        let OutputReference { transaction, index } = escrow.output;
+        let path = format!("/api/v2/outputs/{transaction}/{index}/spender");
+        let answer = self.read(&path, Query::new(), Height(0))?.success()?;
+        let Some(id) = answer.json::<Spender>()?.spent_by else { return Ok(None) };
+        let ending = Ending::of(escrow, &self.transaction(&id)?);
+        Ok(Some((id, ending.ok_or_else(|| answer.invalid(Fault::InvalidOutput))?)))
+    }
+
+    /// For each of these transactions that ends exactly one escrow of a party, that escrow and how it ends.
+    pub fn endings_by(
+        &self,
+        ids: &[TransactionId],
+        party: PublicKey,
+    ) -> Result<HashMap<TransactionId, (Escrowed, Ending)>> {
+        let makers_of = |spender: &Parsed| {
+            Vec::from_iter(
+                spender.inputs().iter().filter_map(|input| Some(input.spends?.transaction)),
+            )
+        };
+        let spenders = self.readable_transactions(ids)?;
+        let makers =
+            self.readable_transactions(&Vec::from_iter(spenders.values().flat_map(makers_of)))?;
+        let mut endings = HashMap::new();
+        for (id, spender) in &spenders {
+            let mut spent = makers_of(spender);
+            spent.sort_unstable();
+            spent.dedup();
+            let escrows = spent.iter().filter_map(|maker| makers.get(maker)).flat_map(escrows_in);
+            let own = escrows.filter(|escrow| [escrow.sender, escrow.receiver].contains(&party));
+            let ended = own.filter_map(|escrow| Some((escrow, Ending::of(&escrow, spender)?)));
+            if let [only] = Vec::from_iter(ended)[..] {
+                endings.insert(*id, only);
+            }
+        }
+        Ok(endings)
+    }
+
+    /// Those of these transactions that this ledger has committed and not pruned.
+    pub fn readable_transactions(
+        &self,
+        ids: &[TransactionId],
+    ) -> Result<HashMap<TransactionId, Parsed>> {
+        let mut ids = ids.to_vec();
+        ids.sort_unstable();
+        ids.dedup();
+        let mut found = self.transactions_in_bulk(&ids);
+        ids.retain(|id| !found.contains_key(id));
+        for id in ids {
+            match self.transaction(&id) {
+                Ok(transaction) => drop(found.insert(id, transaction)),
+                Err(error) if error.is_pruned() || matches!(error, Error::NotFound(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(found)
+    }
+
     /// The refunds of a payer's open escrows of one asset whose deadline has passed.
     pub fn expired_holds(&self, payer: PublicKey, asset: &TransactionId) -> Result<Vec<Change>> {
         let mut listed = self.listed_escrows(&payer, asset)?;

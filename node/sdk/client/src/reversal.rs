@@ -1,4 +1,7 @@
 //! Pays a payment back, once.
+//!
+//! The receiver's repayments have a numbered series of idempotency keys, so the ledger commits one of two rivals. The
+//! repayment of all that is left also has the term `reverses`, which the authority's has too.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,22 +24,36 @@ use crate::{
 /// The member of a reversal's metadata that has the id of the payment.
 const REVERSES: &str = "reverses";
 
+/// The length of the series of idempotency keys of one payment and receiver.
+pub(crate) const REPAYMENT_KEYS: u32 = 101;
+
 /// The return of all that one key has received in a payment, for [`Client::reverse`].
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Reversal {
-    payment: TransactionId,
+    pub(crate) payment: TransactionId,
     receiver: Option<PublicKey>,
     metadata: String,
 }
 
-/// What a reversal pays.
-#[derive(Clone)]
-struct Debt {
-    asset: TransactionId,
-    receiver: PublicKey,
+/// What a receiver has got in a payment.
+#[derive(Clone, Debug)]
+pub(crate) struct Debt {
+    pub(crate) asset: TransactionId,
+    pub(crate) receiver: PublicKey,
     /// The amount, and the payer of the payment.
-    share: Share,
+    pub(crate) share: Share,
+}
+
+/// How far a debt is paid.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Repaid {
+    /// The shares that are still owed.
+    pub(crate) left: u64,
+    /// The repayment that has left nothing.
+    pub(crate) completion: Option<Sent>,
+    /// The number of the receiver's first unused idempotency key.
+    pub(crate) next: u32,
 }
 
 impl Reversal {
@@ -55,13 +72,23 @@ impl Reversal {
         Self { metadata: metadata.to_string(), ..self }
     }
 
-    fn impossible(&self, why: impl Display) -> Error {
+    pub(crate) fn impossible(&self, why: impl Display) -> Error {
         TermsError::NotReversible(self.payment, why.to_string()).into()
     }
 
-    /// The idempotency key of the receiver, and the reason of the authority.
+    /// The first idempotency key of the receiver, and the reason of the authority.
     fn name(&self) -> String {
         format!("reversal of {}", self.payment)
+    }
+
+    /// The receiver's idempotency key with this number, from 1 on.
+    pub(crate) fn numbered_name(&self, number: u32) -> String {
+        if number == 1 { self.name() } else { format!("{} number {number}", self.name()) }
+    }
+
+    /// The payment of a result of [`Self::numbered_name`].
+    pub(crate) fn payment_in(name: &str) -> Option<TransactionId> {
+        name.strip_prefix("reversal of ")?.split(' ').next()?.parse().ok()
     }
 
     /// The authority reverses each receiver's part on its own.
@@ -70,9 +97,26 @@ impl Reversal {
     }
 }
 
+impl Repaid {
+    /// A receiver can use an idempotency key for anything, so only the shares that reach the payer count.
+    fn add(&mut self, earlier: &Earlier, debt: &Debt) {
+        let made = &earlier.transaction;
+        if made.asset() != debt.asset || made.withdrawn().is_some() {
+            return;
+        }
+        for output in
+            made.outputs().iter().filter(|output| output.condition == debt.share.condition)
+        {
+            self.left = self.left.saturating_sub(output.amount);
+        }
+        self.completion = (self.left == 0).then_some(earlier.sent);
+    }
+}
+
 impl Client {
     /// Pays back a payment, or a claimed escrow, with the key of its receiver or the keys of an authority that may
     /// reassign. The new transaction names the payment. If either has reversed it already, the call returns that one.
+    /// After refunds of parts it pays the rest.
     ///
     /// # Errors
     /// [`TermsError::NotReversible`], and those of [`Client::transfer`] if the receiver has spent the shares.
@@ -80,29 +124,50 @@ impl Client {
         let signers = public_keys(keys)?;
         let debt = self.debt_of(reversal, &signers)?;
         let standing = self.standing(&debt.asset)?;
-        if let Some(earlier) = self.earlier_reversal(reversal, &debt, &standing)? {
+        let is_receiver = signers.contains(&debt.receiver);
+        let repaid = self.repaid(reversal, &debt, &standing, !is_receiver)?;
+        if let Some(earlier) = repaid.completion {
             return Ok(earlier);
         }
         // Another signer may have been faster.
-        self.repay(reversal, &debt, &standing, keys).or_else(|error| {
-            self.earlier_reversal(reversal, &debt, &standing).ok().flatten().ok_or(error)
+        self.repay(reversal, &debt, &repaid, &standing, keys).or_else(|error| {
+            let now = self.repaid(reversal, &debt, &standing, false);
+            now.ok().and_then(|now| now.completion).ok_or(error)
         })
+    }
+
+    /// The receiver's transfer of an amount to the payer, with the idempotency key of this number.
+    pub(crate) fn repayment(
+        &self,
+        reversal: &Reversal,
+        debt: &Debt,
+        amount: u64,
+        number: u32,
+    ) -> Result<Transfer> {
+        let metadata = self.naming_payment(reversal, &debt.asset)?;
+        let transfer = Transfer::of(debt.asset).share(Share { amount, ..debt.share.clone() });
+        Ok(transfer.metadata(metadata).idempotency_key(reversal.numbered_name(number)))
+    }
+
+    /// The term `reverses` for the repayment of all that is left, if the protocol has it.
+    pub(crate) fn reversal_term(&self, reversal: &Reversal) -> Result<Option<TransactionId>> {
+        Ok(self.has_living_registers()?.then_some(reversal.payment))
     }
 
     fn repay(
         &self,
         reversal: &Reversal,
         debt: &Debt,
+        repaid: &Repaid,
         standing: &Standing,
         keys: &[&SigningKey],
     ) -> Result<Sent> {
-        let reverses = self.has_living_registers()?.then_some(reversal.payment);
+        let reverses = self.reversal_term(reversal)?;
         let Debt { asset, receiver, share } = debt.clone();
         if let Some(receiver) = keys.iter().find(|it| it.public() == receiver) {
-            let metadata = self.naming_payment(reversal, &asset)?;
-            let mut transfer = Transfer::of(asset).share(share).metadata(metadata);
+            let mut transfer = self.repayment(reversal, debt, repaid.left, repaid.next)?;
             transfer.reverses = reverses;
-            return self.transfer(&transfer.idempotency_key(reversal.name()), &[*receiver]);
+            return self.transfer(&transfer, &[*receiver]);
         }
         let authority = standing.authority.clone().unwrap_or_default().keys;
         if !keys.iter().any(|it| authority.contains(&it.public())) {
@@ -115,10 +180,10 @@ impl Client {
         let name = reversal.name_for_authority(debt);
         let mut act = AuthorityAct::reassign(asset, receiver, share.condition, reversal.name());
         act.reverses = reverses;
-        Ok(self.act(&act.amount(share.amount).idempotency_key(name), keys)?.remove(0))
+        Ok(self.act(&act.amount(repaid.left).idempotency_key(name), keys)?.remove(0))
     }
 
-    fn debt_of(&self, reversal: &Reversal, signers: &[PublicKey]) -> Result<Debt> {
+    pub(crate) fn debt_of(&self, reversal: &Reversal, signers: &[PublicKey]) -> Result<Debt> {
         let payment = self.current_transaction(&reversal.payment)?;
         let is_of_register = payment.register_terms().is_some_and(|it| {
             it.authority.is_some() || it.revision.is_some() || it.accept.is_some()
@@ -160,30 +225,42 @@ impl Client {
         Ok(output_of(&maker, spent.index, payment.asset())?.spend.condition)
     }
 
-    /// A receiver could use the idempotency key for a smaller payment, so only one of the whole debt counts.
-    fn earlier_reversal(
+    /// What the receiver and the authority have paid back so far. The ledger does not refuse an act of the authority
+    /// after a part, nor a part after that act. So their signers ask for a second opinion on each unused key.
+    pub(crate) fn repaid(
         &self,
         reversal: &Reversal,
         debt: &Debt,
         standing: &Standing,
-    ) -> Result<Option<Sent>> {
+        needs_second_opinion: bool,
+    ) -> Result<Repaid> {
         let height = self.current_height()?;
-        let name = reversal.name_for_authority(debt);
         let authority = self.authority_keys_ever(standing)?;
-        let of_authority = authority.iter().map(|key| IdempotencyKey::of_text(*key, &name));
-        for key in of_authority.chain([IdempotencyKey::of_text(debt.receiver, &reversal.name())]) {
-            let Some(earlier) = Earlier::find(self, &key, height)? else { continue };
-            let made = &earlier.transaction;
-            let first = &earlier.transaction.outputs()[0];
-            if made.asset() == debt.asset
-                && made.withdrawn().is_none()
-                && first.amount == debt.share.amount
-                && first.condition == debt.share.condition
+        let find = |payer: PublicKey, name: &str| {
+            let key = IdempotencyKey::of_text(payer, name);
+            let found = Earlier::find(self, &key, height)?;
+            if found.is_some() || !needs_second_opinion || authority.is_empty() {
+                return Result::<_>::Ok(found);
+            }
+            let mut others = self.each_alone().skip(1);
+            Ok(others.find_map(|other| Earlier::find(&other, &key, height).ok()).flatten())
+        };
+        let mut repaid = Repaid { left: debt.share.amount, completion: None, next: 1 };
+        while repaid.left > 0
+            && repaid.next <= REPAYMENT_KEYS
+            && let Some(earlier) = find(debt.receiver, &reversal.numbered_name(repaid.next))?
+        {
+            repaid.add(&earlier, debt);
+            repaid.next += 1;
+        }
+        for key in &authority {
+            if repaid.left > 0
+                && let Some(earlier) = find(*key, &reversal.name_for_authority(debt))?
             {
-                return Ok(Some(earlier.sent));
+                repaid.add(&earlier, debt);
             }
         }
-        Ok(None)
+        Ok(repaid)
     }
 
     /// The keys that are or have been of the authority over an asset.

@@ -1,21 +1,23 @@
 //! Holds, which the ledger calls escrows.
 
+pub(crate) mod reads;
+pub(crate) mod refunds;
+
 use std::sync::Arc;
 
 use cairn_client::{
-    Error, ErrorCode, EscrowEnd, Escrowed, Reversal, SigningKey, TermsError, TransactionId,
-    api::accounts::{OpenEscrow, StatementEntry},
-    keys::address_of,
+    Client, Decimals, Error, ErrorCode, EscrowEnd, Escrowed, PublicKey, SigningKey, TermsError,
+    TransactionId,
     writes::{Change, Step},
 };
-use serde::Deserialize;
 
-use super::{Answer, Outcome, Plan, TO, has_passed, only, payments::Payment};
+pub(super) use self::reads::statement_fields;
+use super::{Answer, Outcome, Plan, TO, only, payments::Payment};
 use crate::{
     call::{Call, amount, metadata, optional_amount},
     grants::{Mention, Role},
     rejection::{NOT_POSSIBLE, Rejection},
-    reply::{Object, Reply},
+    reply::Reply,
 };
 
 pub(crate) fn hold(call: &Call<'_>) -> Plan {
@@ -35,57 +37,55 @@ pub(crate) fn hold(call: &Call<'_>) -> Plan {
 
 pub(crate) fn capture(call: &Call<'_>) -> Plan {
     let party = call.signer(&call.body, "by")?;
-    let hold = find(call, &party)?;
-    let scale = call.scale(&hold.asset)?;
+    let (_, hold) = find(call, &party)?;
+    let scale = scale_of(call, &hold.asset)?;
     let taken = optional_amount(&call.body, scale)?.unwrap_or(hold.amount);
-    end(call, hold.partial_claim_draft(taken, &metadata(&call.body)?), party)
+    end(call, hold.partial_claim_draft(taken, &metadata(&call.body)?), vec![party])
 }
 
 pub(crate) fn cancellation(call: &Call<'_>) -> Plan {
     let party = call.signer(&call.body, "by")?;
-    let hold = find(call, &party)?;
+    let (shard, hold) = find(call, &party)?;
     let metadata = metadata(&call.body)?;
-    end(call, hold.cancel_draft(&party.public(), &metadata), party)
+    // The receiver stays the first signer, so the idempotency key is the same before and after the deadline.
+    if party.public() == hold.receiver
+        && hold.until <= shard.ledger_time_ms()?
+        && let Some(payer) = permitted_signer(call, hold.sender)?
+    {
+        return end(call, hold.joint_cancel_draft(&metadata), vec![party, payer]);
+    }
+    end(call, hold.cancel_draft(&party.public(), &metadata), vec![party])
 }
 
-pub(crate) fn list(call: &Call<'_>) -> Answer {
-    #[derive(Deserialize)]
-    struct Listed {
-        #[serde(flatten)]
-        hold: OpenEscrow,
-        frozen_by: Option<TransactionId>,
-        expires_ms: Option<u64>,
-    }
-    let path = format!("/api/v2/accounts/{}/escrows", call.account()?);
-    let page = call.ledger.page::<Listed>(&path, call.current_query()?)?;
-    let parties =
-        Vec::from_iter(page.items.iter().flat_map(|row| [row.hold.sender, row.hold.receiver]));
-    let names = call.service.directory.names(call, &parties)?;
-    let mut items = Vec::new();
-    for Listed { hold, frozen_by, expires_ms } in page.items {
-        let item = Object::default()
-            .text("id", &hold.output.transaction_id)
-            .text("asset_id", &hold.asset_id)
-            .text("amount", &call.scale(&hold.asset_id)?.text(hold.amount))
-            .optional_text("from", names.get(&hold.sender).cloned())
-            .optional_text("to", names.get(&hold.receiver).cloned())
-            .text("from_address", &address_of(&hold.sender))
-            .text("to_address", &address_of(&hold.receiver))
-            .time("until", hold.until_ms)
-            .flag("frozen", frozen_by.is_some())
-            .flag("expired", has_passed(expires_ms));
-        items.push(item);
-    }
-    Ok(Reply::page(items, page.next_cursor))
+/// The account with this key, if the gateway knows its name and the request may also sign for it.
+fn permitted_signer(call: &Call<'_>, key: PublicKey) -> Result<Option<Arc<SigningKey>>, Rejection> {
+    let Some(name) = call.service.directory.names(call, &[key])?.remove(&key) else {
+        return Ok(None);
+    };
+    let signer = Mention { field: "id".to_owned(), role: Role::Signer, name: Some(&name) };
+    Ok(call
+        .authorize_also(&[signer])
+        .ok()
+        .and_then(|()| call.service.accounts.signing_key(&name).ok()))
 }
 
-/// The hold in the path. Other clients can put several into one transaction.
-fn find(call: &Call<'_>, party: &SigningKey) -> Result<Escrowed, Rejection> {
+/// The hold in the path, and its shard.
+fn find<'a>(call: &Call<'a>, party: &SigningKey) -> Result<(&'a Client, Escrowed), Rejection> {
     let id = call.parameters.id("id")?;
-    let key = party.public();
-    let mut holds = call.client.escrowed_for(&id, &key)?;
-    if holds.len() > 1 {
-        holds.retain(|it| it.sender == key || it.receiver == key);
+    let shard = call.ledger.having(&id)?;
+    let holds =
+        shard.escrowed_for(&id, &party.public()).map_err(|error| unless_pruned(error, id))?;
+    Ok((shard, only_hold(id, holds, Some(party.public()))?))
+}
+
+/// Other clients can put several holds into one transaction.
+fn only_hold(
+    id: TransactionId,
+    mut holds: Vec<Escrowed>,
+    party: Option<PublicKey>,
+) -> Result<Escrowed, Rejection> {
+    if let Some(key) = party.filter(|_| holds.len() > 1) {
+        holds.retain(|hold| hold.sender == key || hold.receiver == key);
     }
     match holds[..] {
         [hold] => Ok(hold),
@@ -100,20 +100,32 @@ fn find(call: &Call<'_>, party: &SigningKey) -> Result<Escrowed, Rejection> {
     }
 }
 
-fn end(call: &Call<'_>, draft: EscrowEnd, party: Arc<SigningKey>) -> Plan {
-    Ok(vec![Step::new(Change::EscrowEnd(draft, call.seals(&call.body)?), party)])
+/// The state of the ledger has only the open holds of a pruned transaction.
+fn unless_pruned(error: Error, id: TransactionId) -> Rejection {
+    if !error.is_pruned() {
+        return error.into();
+    }
+    let why = format!("transaction {id} is pruned, and this account has no open hold of it");
+    Rejection::new(ErrorCode::Pruned, why)
+}
+
+fn end(call: &Call<'_>, draft: EscrowEnd, signers: Vec<Arc<SigningKey>>) -> Plan {
+    Ok(vec![Step { change: Change::EscrowEnd(draft, call.seals(&call.body)?), signers }])
 }
 
 /// The answer to a capture or a cancellation.
 pub(crate) fn ended(call: &Call<'_>, outcome: Outcome) -> Answer {
-    let scale = || call.scale(&find(call, &*call.signer(&call.body, "by")?)?.asset);
+    let scale = || scale_of(call, &find(call, &*call.signer(&call.body, "by")?)?.1.asset);
     let sent = outcome.map_err(|error| {
-        let mut rejection = Rejection::in_scale(error, scale().unwrap_or_default());
+        let mut rejection = match error {
+            Error::Payment(_) => Rejection::in_scale(error, scale().unwrap_or_default()),
+            error => error.into(),
+        };
         let detail = match rejection.0.code {
-            ErrorCode::DoubleSpend => "the hold was captured or cancelled already",
+            ErrorCode::DoubleSpend => "the hold has ended already: GET /v1/holds/ID says how",
             ErrorCode::EscrowLocked => "before its `until`, only the receiver of a hold can end it",
             ErrorCode::EscrowExpired => {
-                "the hold's `until` has passed, so only its payer can cancel it"
+                "the hold's `until` has passed, so it belongs to its payer again. It returns when the payer cancels it, or needs it for a payment"
             }
             _ => return rejection,
         };
@@ -123,31 +135,7 @@ pub(crate) fn ended(call: &Call<'_>, outcome: Outcome) -> Answer {
     Ok(Reply::written(only(sent)))
 }
 
-/// The payment names its reversal, so `Idempotency-Key` adds nothing.
-pub(crate) fn reverse(call: &Call<'_>) -> Answer {
-    call.authorize_also(&[Mention {
-        field: "transaction_id".to_owned(),
-        role: Role::Recipient,
-        name: None,
-    }])?;
-    let payment = call.body.id("transaction_id")?;
-    let receiver = call.signer(&call.body, "by")?;
-    let reversal = Reversal::of(payment).receiver(receiver.public());
-    let reversal = reversal.metadata(metadata(&call.body)?);
-    let sent = call.client.reverse(&reversal, &[&receiver]).map_err(|error| {
-        let scale = || call.scale(&call.client.transaction(&payment)?.asset());
-        match error {
-            Error::Payment(_) => Rejection::in_scale(error, scale().unwrap_or_default()),
-            error => Rejection::from(error).blaming("transaction_id"),
-        }
-    })?;
-    Ok(Reply::written(sent))
-}
-
-/// For each line of a statement, the fields that name the hold which it begins or ends.
-pub(super) fn statement_fields(
-    _call: &Call<'_>,
-    lines: &[StatementEntry],
-) -> Result<Vec<Object>, Rejection> {
-    Ok(lines.iter().map(|_| Object::default()).collect())
+/// The scale of an asset that a shard has named, perhaps by its voucher.
+fn scale_of(call: &Call<'_>, asset: &TransactionId) -> Result<Decimals, Rejection> {
+    call.scale(&call.ledger.id_at_home(asset)?)
 }

@@ -1,1 +1,171 @@
 //! Pays a payment back in parts, up to its total.
+//!
+//! Each refund is a transfer with the next idempotency key of [`crate::reversal`]'s series. Only a repayment of the
+//! whole has the first key: a statement takes that before the first part. So the state shows a whole reversal also
+//! after pruning.
+
+use std::sync::Arc;
+
+use cairn_api_types::lookup::{Lookup, LookupKey};
+use cairn_ledger::idempotency::IdempotencyKey;
+use serde_json::json;
+
+use super::{Change, Step, WriteRequest};
+use crate::{
+    Client, Condition, Create, Height, PublicKey, Result, Reversal, Sent, SigningKey, Subject,
+    TransactionId,
+    idempotency::random_name,
+    reversal::{Debt, REPAYMENT_KEYS, Repaid},
+};
+
+/// A payment, and what its receiver has paid back of it.
+#[derive(Clone, Debug)]
+pub struct Refundable {
+    reversal: Reversal,
+    debt: Debt,
+    repaid: Repaid,
+}
+
+/// A committed transaction with one of the receiver's idempotency keys for a payment.
+#[derive(Clone, Copy, Debug)]
+pub struct Repayment {
+    /// Its id.
+    pub id: TransactionId,
+    /// Its block.
+    pub height: Option<Height>,
+    /// Its index in that block.
+    pub index: Option<u32>,
+}
+
+impl Refundable {
+    /// The asset, as the ledger of the payment names it.
+    pub fn asset(&self) -> TransactionId {
+        self.debt.asset
+    }
+
+    /// The payer, unless several keys have paid together.
+    pub fn payer(&self) -> Option<PublicKey> {
+        match self.debt.share.condition {
+            Condition::Ed25519(key) => Some(key),
+            _ => None,
+        }
+    }
+
+    /// The transaction that has paid back the last share.
+    pub fn completion(&self) -> Option<Sent> {
+        self.repaid.completion
+    }
+
+    /// A statement that takes the idempotency key of a request, because the transfer has one of the series.
+    pub fn request_step(&self, receiver: &Arc<SigningKey>) -> Step {
+        Step::new(Change::Create(self.statement()), Arc::clone(receiver))
+    }
+
+    fn statement(&self) -> Create {
+        Create::new(statement_data(self.reversal.payment)).about(Subject::Asset(self.debt.asset))
+    }
+}
+
+impl Repayment {
+    /// The result of a call that has found it.
+    pub fn sent(self, asset: TransactionId, resubmitted: bool) -> Sent {
+        let Self { id, height, index } = self;
+        Sent { id, asset, is_committed: true, height, index, resubmitted }
+    }
+}
+
+impl WriteRequest {
+    /// The payment, if its steps are those of one refund. The series of idempotency keys is on that payment's shard.
+    #[expect(dead_code, reason = "the placement on shards does not ask yet")]
+    pub(crate) fn refunded_payment(&self) -> Option<TransactionId> {
+        let (Step { change: Change::Transfer(transfer), .. }, others) = self.steps.split_last()?
+        else {
+            return None;
+        };
+        let payment = Reversal::payment_in(transfer.idempotency_key.as_deref()?)?;
+        let content = Create::new(statement_data(payment)).content();
+        let is_statement = |step: &Step| matches!(&step.change, Change::Create(creation) if creation.content() == content);
+        others.iter().all(is_statement).then_some(payment)
+    }
+}
+
+impl Client {
+    /// The present state of a payment to this receiver. This client must be that of the payment's shard.
+    pub fn refundable(&self, reversal: Reversal, receiver: PublicKey) -> Result<Refundable> {
+        let reversal = reversal.receiver(receiver);
+        let debt = self.debt_of(&reversal, &[])?;
+        let repaid = self.repaid(&reversal, &debt, &self.standing(&debt.asset)?, true)?;
+        Ok(Refundable { reversal, debt, repaid })
+    }
+
+    /// The steps that pay back an amount, by default all that is left. The last is the transfer. If another refund
+    /// comes first, they fail with [`crate::PaymentError::IdempotencyKeyUsed`].
+    ///
+    /// # Errors
+    /// [`crate::TermsError::NotReversible`] if less is left.
+    pub fn refund_steps(
+        &self,
+        payment: &Refundable,
+        amount: Option<u64>,
+        receiver: &Arc<SigningKey>,
+    ) -> Result<Vec<Step>> {
+        let Refundable { reversal, debt, repaid } = payment;
+        let shares = amount.unwrap_or(repaid.left);
+        if !(1..=repaid.left).contains(&shares) {
+            let scale = self.decimals(&debt.asset)?;
+            let left = scale.text(repaid.left);
+            let total = scale.text(debt.share.amount);
+            return Err(
+                reversal.impossible(format_args!("{left} of its {total} is left to pay back"))
+            );
+        }
+        let is_part = shares < repaid.left;
+        if repaid.next + u32::from(is_part) > REPAYMENT_KEYS {
+            let most = REPAYMENT_KEYS - 1;
+            let why =
+                format_args!("it can have {most} refunds, and the last must pay all that is left");
+            return Err(reversal.impossible(why));
+        }
+        let is_first_part = is_part && repaid.next == 1;
+        let number = repaid.next + u32::from(is_first_part);
+        let mut transfer = self.repayment(reversal, debt, shares, number)?;
+        // The ledger takes the term once for each amount, and two parts can be equal.
+        transfer.reverses = self.reversal_term(reversal)?.filter(|_| !is_part);
+        // A rival of the same amount is another refund, and no repetition.
+        transfer.request = amount.map(|_| random_name());
+        let mut changes = Vec::new();
+        if is_first_part {
+            changes.push(Change::Create(
+                payment.statement().idempotency_key(reversal.numbered_name(1)),
+            ));
+        }
+        changes.push(Change::Transfer(transfer));
+        Ok(changes.into_iter().map(|change| Step::new(change, Arc::clone(receiver))).collect())
+    }
+
+    /// The transactions that have a receiver's keys for a payment, in their order. It needs no blocks. If there is only
+    /// one, it is the reversal of the whole. The last one of each block is a refund.
+    pub fn repayments(
+        &self,
+        payment: TransactionId,
+        receiver: PublicKey,
+    ) -> Result<Vec<Repayment>> {
+        let reversal = Reversal::of(payment);
+        let key = |number| {
+            let key = IdempotencyKey::of_text(receiver, &reversal.numbered_name(number));
+            LookupKey { payer: receiver, key: key.hash }
+        };
+        let idempotency_keys = (1..=REPAYMENT_KEYS).map(key).collect();
+        self.current_height()?;
+        let found = self.look_up(&Lookup { ids: Vec::new(), idempotency_keys })?;
+        let used = found.idempotency_keys.into_iter().map_while(|report| {
+            let report = report?;
+            Some(Repayment { id: report.id?, height: report.height, index: report.index })
+        });
+        Ok(used.collect())
+    }
+}
+
+fn statement_data(payment: TransactionId) -> String {
+    json!({"reverses": payment}).to_string()
+}

@@ -1,0 +1,192 @@
+//! Refunds of a payment, in whole or in parts.
+
+use cairn_client::{
+    Client, Difference, Error, ErrorCode, PaymentError, PublicKey, Reversal, TransactionId,
+    writes::refunds::{Refundable, Repayment},
+};
+
+use super::scale_of;
+use crate::{
+    call::{Call, metadata, optional_amount},
+    grants::{Mention, Role},
+    handlers::{Answer, Outcome, Plan},
+    rejection::{LEDGER_UNAVAILABLE, NOT_POSSIBLE, Rejection},
+    reply::{Object, Reply},
+};
+
+const PAYMENT: &str = "transaction_id";
+
+/// The payment of a request.
+struct Payment<'a> {
+    id: TransactionId,
+    shard: &'a Client,
+    receiver: PublicKey,
+}
+
+/// What the ledger shows of a payment.
+enum Found {
+    Payment(Box<Refundable>),
+    /// The reversal of all of a payment that is pruned.
+    Reversal(Repayment),
+}
+
+/// A request for the rest of a payment that has none needs no transaction.
+pub(crate) fn refund(call: &Call<'_>) -> Plan {
+    let receiver = call.signer(&call.body, "by")?;
+    let payment = Payment::of(call)?;
+    let Found::Payment(refundable) = payment.find(call)? else { return Ok(Vec::new()) };
+    let asset = refundable.asset();
+    let amount = optional_amount(&call.body, scale_of(call, &asset)?)?;
+    if amount.is_none() && refundable.completion().is_some() {
+        return Ok(Vec::new());
+    }
+    // The steps would go to the home of the asset, whose idempotency keys stop no rival.
+    if call.ledger.id_at_home(&asset)? != asset {
+        let why = "the payment is not on the home shard of its asset, so use `cairn asset reverse`";
+        return Err(Rejection::own(NOT_POSSIBLE, why).in_field(PAYMENT));
+    }
+    let steps = payment.shard.refund_steps(&refundable, amount, &receiver);
+    let steps = steps.map_err(|error| Rejection::from(error).blaming("amount"))?;
+    // The library finds a group whose answer was lost by the key of its request.
+    let is_named = call.idempotency_key.is_some() || steps.len() > 1;
+    Ok(is_named.then(|| refundable.request_step(&receiver)).into_iter().chain(steps).collect())
+}
+
+pub(crate) fn refunded(call: &Call<'_>, outcome: Outcome) -> Answer {
+    let sent = match outcome {
+        Ok(sent) => sent,
+        Err(error) => return failed(call, error),
+    };
+    // A statement is its own asset.
+    if let Some(transfer) = sent.iter().find(|sent| sent.asset != sent.id && !sent.resubmitted) {
+        return Ok(Reply::written(*transfer));
+    }
+    // After pruning, a repetition has only the statement with its key. The transfer is in the same block.
+    let payment = Payment::of(call)?;
+    if let Some(statement) = sent.last()
+        && let Some(transfer) =
+            payment.repayments()?.iter().rfind(|made| made.height == statement.height)
+    {
+        return payment.reply(call, *transfer, statement.resubmitted);
+    }
+    if let Some(first) = payment.first_reversal(call)? {
+        return Ok(first);
+    }
+    Err(match sent.first() {
+        Some(other) => {
+            let difference = Difference::Request;
+            Error::from(PaymentError::IdempotencyKeyUsed { id: other.id, difference }).into()
+        }
+        None => {
+            Rejection::own(LEDGER_UNAVAILABLE, "no validator shows the reversal of this payment")
+        }
+    })
+}
+
+/// The receiver or the authority may have been faster. That is success for a request without an amount.
+fn failed(call: &Call<'_>, error: Error) -> Answer {
+    if error.is_transient() || matches!(error, Error::OutcomeUnknown { .. }) {
+        return Err(error.into());
+    }
+    let payment = Payment::of(call)?;
+    if let Ok(Some(first)) = payment.first_reversal(call) {
+        return Ok(first);
+    }
+    let Error::Payment(cause) = &error else { return Err(error.into()) };
+    if let PaymentError::IdempotencyKeyUsed { id, .. } = **cause
+        && payment.repayments()?.iter().any(|made| made.id == id)
+    {
+        let why = "other refunds of this payment came first, and nothing was paid: try again";
+        return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
+    }
+    let scale = || scale_of(call, &payment.shard.transaction(&payment.id)?.asset());
+    Err(Rejection::in_scale(error, scale().unwrap_or_default()))
+}
+
+impl<'a> Payment<'a> {
+    fn of(call: &Call<'a>) -> Result<Self, Rejection> {
+        let id = call.body.id(PAYMENT)?;
+        let shard = call.ledger.having(&id).map_err(blame)?;
+        Ok(Self { id, shard, receiver: call.signer(&call.body, "by")?.public() })
+    }
+
+    /// Fails unless the request may pay the payer.
+    fn find(&self, call: &Call<'_>) -> Result<Found, Rejection> {
+        let reversal = Reversal::of(self.id).metadata(metadata(&call.body)?);
+        match self.shard.refundable(reversal, self.receiver) {
+            Ok(refundable) => {
+                authorize_payer(call, refundable.payer())?;
+                Ok(Found::Payment(Box::new(refundable)))
+            }
+            Err(error) if error.is_pruned() => match self.repayments()?[..] {
+                [whole] if !call.body.has("amount") => Ok(Found::Reversal(whole)),
+                _ => {
+                    let why = "is pruned, or a transaction that shows its payer or its refunds: pay back by a transfer";
+                    Err(Rejection::at(PAYMENT, ErrorCode::Pruned, why))
+                }
+            },
+            Err(error) => Err(blame(error)),
+        }
+    }
+
+    fn repayments(&self) -> Result<Vec<Repayment>, Rejection> {
+        Ok(self.shard.repayments(self.id, self.receiver)?)
+    }
+
+    /// The answer to a request without an amount, if nothing is left to pay back.
+    fn first_reversal(&self, call: &Call<'_>) -> Result<Option<Reply>, Rejection> {
+        if call.body.has("amount") {
+            return Ok(None);
+        }
+        match self.find(call)? {
+            Found::Reversal(whole) => self.reply(call, whole, true).map(Some),
+            Found::Payment(refundable) => {
+                let Some(mut sent) = refundable.completion() else { return Ok(None) };
+                sent.asset = call.ledger.id_at_home(&sent.asset)?;
+                Ok(Some(Reply::written(sent)))
+            }
+        }
+    }
+
+    /// After pruning, the ledger does not say which asset a transfer has had.
+    fn reply(&self, call: &Call<'_>, transfer: Repayment, resubmitted: bool) -> Answer {
+        let sent = |asset| transfer.sent(asset, resubmitted);
+        match self.shard.transaction(&transfer.id) {
+            Ok(made) => Ok(Reply::written(sent(call.ledger.id_at_home(&made.asset())?))),
+            Err(error) if error.is_pruned() => {
+                let sent = sent(transfer.id);
+                Ok(Reply { sent: vec![sent], ..Reply::of(Object::default().committed(&sent)) })
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+/// The payer must be an account that the grant may pay, unless the grant may pay any address.
+fn authorize_payer(call: &Call<'_>, payer: Option<PublicKey>) -> Result<(), Rejection> {
+    if let Some(name) = call.body.text("to") {
+        if payer == Some(call.service.accounts.public_key(name)) {
+            return Ok(());
+        }
+        return Err(call.body.rejection(
+            "to",
+            ErrorCode::FieldValue,
+            "is not the payer of the payment",
+        ));
+    }
+    let authorize = |name: Option<&str>| {
+        call.authorize_also(&[Mention { field: PAYMENT.to_owned(), role: Role::Recipient, name }])
+    };
+    let Err(mut refusal) = authorize(None) else { return Ok(()) };
+    let names = call.service.directory.names(call, payer.as_slice())?;
+    if names.values().any(|name| authorize(Some(name)).is_ok()) {
+        return Ok(());
+    }
+    refusal.0.detail += ", unless its payer is among the grant's accounts or recipients. If the gateway does not keep \
+                         the payer's name, give it in `to`";
+    Err(refusal)
+}
+
+fn blame(error: Error) -> Rejection {
+    Rejection::from(error).blaming(PAYMENT)
+}
