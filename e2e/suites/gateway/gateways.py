@@ -185,7 +185,7 @@ def check(value: Json, schema: Json) -> None:
     types: dict[str, type[Json]] = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool}
     assert type(value) is types[schema["type"]], (value, schema)
     if "properties" in schema:
-        assert set(schema["required"]) <= value.keys() <= schema["properties"].keys(), (value, schema)
+        assert set(schema.get("required", ())) <= value.keys() <= schema["properties"].keys(), (value, schema)
         for name, member in value.items():
             check(member, schema["properties"][name])
     for element in value if "items" in schema else ():

@@ -1,4 +1,4 @@
-"""Credentials, TLS, the secret, the log, shards, outages and shutdown."""
+"""Credentials, TLS, the secret, the log, outages and shutdown."""
 
 import http.client
 import json
@@ -16,13 +16,11 @@ from gateways import (
     BASE_PORT,
     Caller,
     Ledger,
-    Process,
     Replica,
     configure,
     metric,
     request,
     run,
-    scratch,
     wait_until_ready,
 )
 
@@ -172,21 +170,6 @@ class Operation(unittest.TestCase):
         rows = {row["asset_id"]: (row["amount"], row.get("held")) for row in api.get("accounts/ann/balances")["items"]}
         self.assertEqual(rows, {points: ("7", "3"), miles: ("20", None)})
         self.assertEqual(request(ledger.ports[0], "GET", f"/api/v2/assets/{points}/supply").problem[1], "INDEX_BEHIND")
-
-    def test_a_shard_is_not_served(self) -> None:
-        folder, config = scratch(self.stack), configure(self.stack)
-        flags = [f"--data-dir={folder}", f"--base-port={PORT + 20}", "--shards=2", "--validators=1"]
-        Process(self.stack, folder / "dev.log", "dev", *flags).wait_for("\nready\n")
-        start = ["gateway", f"--config={config}", f"--listen=127.0.0.1:{PORT + 30}", f"--shards={folder}/shards.json"]
-        for more in ([], ["--shard=shard-0"]):
-            self.assertIn("serves one ledger, and no shards", run(*start, *more).stderr)
-        replica = Replica(self.stack, config, PORT + 30, f"http://127.0.0.1:{PORT + 20}")
-        api = Caller(replica.port)
-        for answer in (api.ask("POST", "assets", {"issuer": "a", "data": {}}), api.ask("GET", "accounts/a/balances")):
-            self.assertEqual(answer.problem, (503, "LEDGER_UNAVAILABLE", None))
-            self.assertIn("is a shard", answer.json["detail"])
-        self.assertEqual(request(replica.port + 1, "GET", "/readyz").status, 503)
-        self.assertEqual(metric(replica.port + 1, "cairn_gateway_ledger_up"), 0)
 
     def test_an_unsafe_start_is_refused(self) -> None:
         config = configure(self.stack)

@@ -45,7 +45,11 @@ pub struct ReceivedBody {
 
 impl BodyBudget {
     pub(super) fn new(body_bytes_max: usize) -> Self {
-        Self { free_kib: Arc::new(Semaphore::new(ALL_BODIES_KIB)), body_bytes_max }
+        Self::with_memory(body_bytes_max, ALL_BODIES_KIB)
+    }
+
+    pub(super) fn with_memory(body_bytes_max: usize, all_bodies_kib: usize) -> Self {
+        Self { free_kib: Arc::new(Semaphore::new(all_bodies_kib)), body_bytes_max }
     }
 
     /// Reads the body of a request. It may have at most `bytes_max` bytes, also after decompression.

@@ -17,6 +17,9 @@ use crate::{
     error::ApiError,
 };
 
+/// Maximum memory for all bodies together, in KiB. A service has less memory than a validator.
+const ALL_BODIES_KIB: usize = 64 * 1024;
+
 /// Checks the requests of one service, such as the gateway.
 #[derive(Debug)]
 pub struct Guard {
@@ -54,7 +57,7 @@ pub struct AdmittedRequest {
 impl Guard {
     /// Creates a guard with its own memory budget for bodies.
     pub fn new(access: Arc<Access>, metrics: Arc<Metrics>) -> Self {
-        let bodies = BodyBudget::new(access.settings().body_bytes);
+        let bodies = BodyBudget::with_memory(access.settings().body_bytes, ALL_BODIES_KIB);
         Self { access, bodies, metrics }
     }
 

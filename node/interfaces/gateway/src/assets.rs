@@ -17,14 +17,15 @@ const REMEMBERED_MAX: usize = 10_000;
 /// A longer name is looked up each time, which bounds the memory.
 const REMEMBERED_NAME_BYTES_MAX: usize = 256;
 
-/// What is remembered never changes. But it can be the word of one validator, so it is not believed for ever.
+/// An answer can be the word of one validator, so it is not believed for ever.
 const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 
-/// The scales of assets, and the names that mean one asset for ever.
+/// The scales of assets, and the names that never mean another asset.
 #[derive(Debug, Default)]
-pub(crate) struct Scales {
+pub(crate) struct KnownAssets {
     scales: Remembered<TransactionId, Decimals>,
-    names: Remembered<String, TransactionId>,
+    /// Each with whether it can never become ambiguous.
+    names: Remembered<String, (TransactionId, bool)>,
 }
 
 #[derive(Debug)]
@@ -32,12 +33,12 @@ struct Remembered<K, V>(Mutex<HashMap<K, (V, Stopwatch)>>);
 
 impl Call<'_> {
     pub(crate) fn scale(&self, asset: &TransactionId) -> Result<Decimals, Rejection> {
-        let scales = &self.service.scales.scales;
-        if let Some(scale) = scales.get(asset) {
+        let scales = &self.service.known_assets.scales;
+        if let Some((scale, _)) = scales.get(asset) {
             return Ok(scale);
         }
         let scale = self.ledger.home(asset)?.decimals(asset)?;
-        scales.insert(*asset, scale);
+        scales.insert(*asset, scale, Stopwatch::start());
         Ok(scale)
     }
 
@@ -86,14 +87,18 @@ impl Call<'_> {
         if let AssetName::Id(id) = name {
             return self.ledger.id_at_home(id);
         }
-        let names = &self.service.scales.names;
+        let names = &self.service.known_assets.names;
         let text = name.to_string();
-        if let Some(id) = names.get(&text) {
+        // A lookup that is younger than the request has seen every earlier write, so a list needs only one.
+        if let Some(((id, is_lasting), asked)) = names.get(&text)
+            && (is_lasting || !self.began.until(&asked).is_zero())
+        {
             return Ok(id);
         }
+        let asked = Stopwatch::start();
         let resolved = self.client.resolve_now(name)?;
-        if resolved.is_lasting && text.len() <= REMEMBERED_NAME_BYTES_MAX {
-            names.insert(text, resolved.id);
+        if !resolved.can_move && text.len() <= REMEMBERED_NAME_BYTES_MAX {
+            names.insert(text, (resolved.id, resolved.is_lasting), asked);
         }
         Ok(resolved.id)
     }
@@ -106,17 +111,18 @@ impl<K, V> Default for Remembered<K, V> {
 }
 
 impl<K: Eq + Hash, V: Copy> Remembered<K, V> {
-    fn get(&self, key: &K) -> Option<V> {
+    /// A value, and when it was asked for.
+    fn get(&self, key: &K) -> Option<(V, Stopwatch)> {
         let (value, since) = *self.0.lock().get(key)?;
-        (since.elapsed() < REMEMBERED_FOR).then_some(value)
+        (since.elapsed() < REMEMBERED_FOR).then_some((value, since))
     }
 
-    fn insert(&self, key: K, value: V) {
+    fn insert(&self, key: K, value: V, asked: Stopwatch) {
         let mut known = self.0.lock();
         if known.len() >= REMEMBERED_MAX {
             known.clear();
         }
-        known.insert(key, (value, Stopwatch::start()));
+        known.insert(key, (value, asked));
     }
 }
 

@@ -9,6 +9,7 @@ use cairn_api::{
     guard::AdmittedRequest,
     pages::{ApiError, QueryParameters},
 };
+use cairn_base::clock::Stopwatch;
 use cairn_client::{
     Client, Decimals, ErrorCode, PublicKey, Query, Seals, SigningKey,
     keys::parse_key,
@@ -54,6 +55,8 @@ pub(crate) struct Call<'a> {
     pub(crate) grants: Option<&'a [Grant]>,
     pub(crate) end: &'a RequestEnd,
     pub(crate) request_id: &'a str,
+    /// When the request, or the list of an element, has begun.
+    pub(crate) began: Stopwatch,
     /// Its index, if it is an element of a list.
     pub(crate) element: Option<usize>,
 }
@@ -85,6 +88,7 @@ pub(crate) fn run(
         grants: service.grants.as_deref(),
         end,
         request_id,
+        began: Stopwatch::start(),
         element: None,
     };
     call.parameters.check(route.parameters, &mut call.mentions).map_err(as_parameter)?;

@@ -67,6 +67,8 @@ pub struct Overrides {
     pub listen: Option<SocketAddr>,
     /// The address for probes and metrics.
     pub admin: Option<SocketAddr>,
+    /// Whether the ledger keeps the names of accounts.
+    pub keep_names: Option<bool>,
 }
 
 #[derive(Default, Deserialize)]
@@ -128,8 +130,8 @@ impl Config {
         let in_base = |files: BTreeMap<String, PathBuf>| {
             files.into_iter().map(|(name, path)| (name, base.join(path))).collect()
         };
-        let directory =
-            DirectorySettings { keeps_names: written.keep_names, secret: secret.clone() };
+        let keeps_names = overrides.keep_names.unwrap_or(written.keep_names);
+        let directory = DirectorySettings { keeps_names, secret: secret.clone() };
         let accounts =
             Accounts::open(secret, in_base(written.accounts), in_base(written.reader_keys))?;
         let admin = overrides.admin.or(written.admin);

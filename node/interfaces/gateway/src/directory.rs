@@ -78,15 +78,6 @@ impl Directory {
         }
     }
 
-    /// The same as [`Self::keep`], which leaves no request to the caller.
-    pub(crate) fn new_entries(
-        &self,
-        call: &Call<'_>,
-        names: &[&str],
-    ) -> Result<Vec<cairn_client::writes::WriteRequest>, Rejection> {
-        self.keep(call, names).map(|()| Vec::new())
-    }
-
     /// The names of those keys that are accounts which the credential of the call may know.
     pub(crate) fn names(
         &self,

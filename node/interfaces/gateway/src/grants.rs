@@ -26,7 +26,10 @@ pub(crate) enum Action {
     Attest,
     Record,
     Authority,
+    Names,
     External,
+    /// No grant names it. Each that has an action which signs has it too.
+    AnyWrite,
 }
 
 /// What a request does with the account or the key in a field.
@@ -74,7 +77,7 @@ pub(crate) struct WrittenGrant {
 }
 
 impl Action {
-    const NAMED: [(&str, Self); 13] = [
+    const NAMED: [(&str, Self); 14] = [
         ("read", Self::Read),
         ("ledger", Self::Ledger),
         ("unseal", Self::Unseal),
@@ -87,11 +90,12 @@ impl Action {
         ("attest", Self::Attest),
         ("record", Self::Record),
         ("authority", Self::Authority),
+        ("names", Self::Names),
         ("external", Self::External),
     ];
 
     pub(crate) fn name(self) -> &'static str {
-        Self::NAMED.iter().find(|(_, it)| *it == self).expect("every action is listed").0
+        Self::NAMED.iter().find(|(_, it)| *it == self).map_or("any write", |(name, _)| name)
     }
 }
 
@@ -195,7 +199,7 @@ pub(crate) fn authorize(
 impl Call<'_> {
     /// Fails unless one grant permits the request together with further accounts or keys, which the ledger has shown.
     pub(crate) fn authorize_also(&self, further: &[Mention<'_>]) -> Result<(), Rejection> {
-        let Some(grants) = &self.service.grants else { return Ok(()) };
+        let Some(grants) = self.grants else { return Ok(()) };
         let mentions = [&self.mentions[..], further].concat();
         authorize(grants, self.request.credential.as_ref(), self.route.action, &mentions)
     }
@@ -234,7 +238,11 @@ impl Call<'_> {
 
 impl Grant {
     fn has(&self, action: Action) -> bool {
+        let writes = |own: &Action| {
+            !matches!(own, Action::Read | Action::Ledger | Action::Unseal | Action::External)
+        };
         self.actions.contains(&action)
+            || action == Action::AnyWrite && self.actions.iter().any(writes)
     }
 
     fn permits(&self, mention: &Mention<'_>) -> bool {

@@ -1,17 +1,21 @@
-//! `cairn gateway`: holds the keys of one organisation, and signs for its applications behind plain HTTP. It keeps no
-//! state. Wallets, idempotency and sealing are in `cairn_client`, and credentials, limits and TLS in `cairn_api`.
+//! `cairn gateway`: holds the keys of one organisation, and signs for its applications behind plain HTTP. The ledger is
+//! its only database. Queues, idempotency and sealing are in `cairn_client`, and credentials, limits and TLS in `cairn_api`.
 //!
 //! A request passes these modules in order:
 //!
 //! | module | does |
 //! |---|---|
-//! | `service` | finds the route, refuses web pages (`browsers`), checks the credential, and waits for a thread |
+//! | `service` | finds the route, refuses web pages (`browsers`), checks the credential, waits for memory and a thread, and ends the request |
 //! | `call` | checks the request against its `schema` and the credential's `grants`, and logs a write |
-//! | `handlers` | turn the request into one call of the library, with the keys of `accounts` |
+//! | `handlers` | answer a read, or plan the steps of a write with the keys of `accounts` |
+//! | `writes` | commits those steps under their idempotency key (`keys`), after the new names (`directory`) |
 //! | `reply`, `rejection` | write the response |
 //!
-//! `routes` lists every route with its schemas, and `openapi` writes the document from that list. `config` reads
-//! `gateway.toml`, and `process` opens the ports and stops them. `shards` stops all requests if the ledger is a shard.
+//! An element of a list is a call of its own route, so every route that plans a write can be in a list.
+//!
+//! `routes` lists every route with its schemas, and `openapi` writes the document from that list. `ledger` hides the
+//! shards, and `assets` resolves the names of assets. `config` reads `gateway.toml`, and `process` opens the ports and
+//! stops them.
 
 mod accounts;
 mod assets;

@@ -36,7 +36,7 @@ use tokio::{
 
 use crate::{
     Config, LOG_TARGET,
-    assets::Scales,
+    assets::KnownAssets,
     directory::Directory,
     grants::warn_of_unmatched,
     ledger::{Ledger, NEEDS_LIST},
@@ -84,6 +84,7 @@ impl Gateway {
     /// For an invalid file, or a port that is in use.
     pub fn open(config: Config, client: Client) -> Result<Self, Failure> {
         let Config { accounts, listen, admin, api, grants, directory: directory_settings } = config;
+        cairn_heap::share_between_threads();
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         // The threads beyond the calls read files and decompress bodies.
         builder.worker_threads(2).max_blocking_threads(CALLS_MAX + 16).enable_all();
@@ -119,7 +120,7 @@ impl Gateway {
             directory: Directory::new(&directory_settings),
             accounts,
             grants,
-            scales: Scales::default(),
+            known_assets: KnownAssets::default(),
             guard,
             metrics,
             threads: Arc::new(Semaphore::new(CALLS_MAX)),

@@ -9,6 +9,8 @@ use axum::{
 };
 use cairn_client::{PublicKey, Sent, TransactionId, keys::address_of};
 
+use crate::schema::answers::PRUNED;
+
 /// The result of a handler.
 #[derive(Debug, Default)]
 pub(crate) struct Reply {
@@ -100,11 +102,13 @@ impl Object {
     pub(crate) fn committed(self, sent: &Sent) -> Self {
         self.text("transaction_id", &sent.id)
             .optional_json("height", sent.height.map(|it| it.to_string()))
+            .flag(PRUNED.name, sent.is_pruned())
     }
 
     /// The same with its asset.
     pub(crate) fn written(sent: &Sent) -> Self {
-        Self::default().text("asset_id", &sent.asset).committed(sent)
+        let asset = (sent.asset != TransactionId::default()).then(|| sent.asset.to_string());
+        Self::default().optional_text("asset_id", asset).committed(sent)
     }
 
     pub(crate) fn finish(mut self) -> String {

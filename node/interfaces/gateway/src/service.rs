@@ -27,7 +27,7 @@ use tokio::{
 use self::memory::Reservation;
 use crate::{
     Accounts,
-    assets::Scales,
+    assets::KnownAssets,
     browsers, call,
     directory::Directory,
     grants::Grant,
@@ -55,7 +55,7 @@ pub(crate) struct Service {
     pub(crate) ledger: Ledger,
     pub(crate) accounts: Accounts,
     pub(crate) grants: Option<Vec<Grant>>,
-    pub(crate) scales: Scales,
+    pub(crate) known_assets: KnownAssets,
     pub(crate) directory: Directory,
     pub(crate) guard: Guard,
     pub(crate) metrics: Arc<Metrics>,

@@ -12,7 +12,7 @@ use cairn_client::{
 use crate::{
     call::Call,
     handlers::Answer,
-    rejection::{LEDGER_UNAVAILABLE, Rejection},
+    rejection::Rejection,
     routes::{Answerer, Planner},
 };
 
@@ -85,30 +85,9 @@ impl<'a> Call<'a> {
         self.mentions.iter().filter_map(|mention| mention.name)
     }
 
-    /// Commits those names that the directory lacks. A write waits for that, so no shares go to a name that is lost.
+    /// Commits those names that the directory lacks.
     pub(crate) fn keep_names(&self, names: &[&str]) -> Result<(), Rejection> {
-        let mut entries = self.service.directory.new_entries(self, names)?;
-        if entries.is_empty() {
-            return Ok(());
-        }
-        entries.iter_mut().for_each(|entry| entry.end = Some(self.end.clone()));
-        let Some(error) = self.ledger.write_each(entries).into_iter().find_map(Result::err) else {
-            return Ok(());
-        };
-        // Another request can have kept the same name first.
-        if self.service.directory.new_entries(self, names)?.is_empty() {
-            return Ok(());
-        }
-        let why =
-            format!("nothing was sent, because the name of a new account was not kept: {error}");
-        // The outcome of an entry says nothing about that of the write.
-        if matches!(error, Error::OutcomeUnknown { .. }) {
-            return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
-        }
-        let mut rejection = Rejection::from(error);
-        rejection.0.detail = why;
-        rejection.0.field = None;
-        Err(rejection)
+        self.service.directory.keep(self, names)
     }
 
     /// Commits steps under its idempotency key.

@@ -67,6 +67,27 @@ pub fn trim() {
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
 pub fn trim() {}
 
+/// Keeps the resident size of a process with many threads near what it uses. Call it before they start.
+///
+/// By default glibc has eight arenas for each core, and each keeps the pages of its own largest request.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[expect(unsafe_code, reason = "mallopt(3) takes no pointer")]
+pub fn share_between_threads() {
+    use std::ffi::c_int;
+    const M_MMAP_THRESHOLD: c_int = -3;
+    const M_ARENA_MAX: c_int = -8;
+    unsafe extern "C" {
+        safe fn mallopt(parameter: c_int, value: c_int) -> c_int;
+    }
+    mallopt(M_ARENA_MAX, 2);
+    // Once it is set, the threshold no longer grows, so a large buffer returns to the system when it is freed.
+    mallopt(M_MMAP_THRESHOLD, 128 * 1024);
+}
+
+/// Does nothing without glibc.
+#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
+pub fn share_between_threads() {}
+
 #[cfg(all(test, target_env = "gnu"))]
 mod tests {
     use super::*;

@@ -34,8 +34,10 @@ pub enum AssetName {
 #[derive(Clone, Copy, Debug)]
 pub struct Resolved {
     pub id: TransactionId,
-    /// Whether the name never means another asset.
+    /// Whether the name means this asset for ever.
     pub is_lasting: bool,
+    /// Whether it can come to mean another asset. Any other name can only become ambiguous.
+    pub can_move: bool,
 }
 
 /// A text is no [`AssetName`].
@@ -132,7 +134,11 @@ impl Client {
         let shards = self.shards();
         let AssetName::Unique(class, value) = name else {
             let id = shards.map_or_else(|| self.resolve(name), |shards| shards.resolve(name))?;
-            return Ok(Resolved { id, is_lasting: matches!(name, AssetName::Id(_)) });
+            return Ok(Resolved {
+                id,
+                is_lasting: matches!(name, AssetName::Id(_)),
+                can_move: false,
+            });
         };
         let (class, home) = match &shards {
             Some(shards) => {
@@ -152,7 +158,11 @@ impl Client {
         if has_records {
             home.current_height()?;
         }
-        Ok(Resolved { id: home.resolve_in(class, name, Some(value))?, is_lasting })
+        Ok(Resolved {
+            id: home.resolve_in(class, name, Some(value))?,
+            is_lasting,
+            can_move: has_records,
+        })
     }
 
     fn resolve_in(

@@ -5,16 +5,14 @@ use std::sync::Arc;
 use cairn_client::{
     AuthorityAct, Condition, Create, Error, ErrorCode, FreezeTarget, PublicKey, Sent, SigningKey,
     Subject,
-    ledger::json::Value,
     writes::{Change, Step},
 };
 
-use super::{Answer, Outcome, Plan, TO, only};
+use super::{Answer, Outcome, Plan, TO, only, payments::fields::cosigners};
 use crate::{
     call::{Call, amount},
     rejection::Rejection,
     reply::{Object, Reply},
-    schema::Fields,
 };
 
 const FROM: [&str; 2] = ["from", "from_address"];
@@ -58,10 +56,7 @@ pub(crate) fn taken(call: &Call<'_>, outcome: Outcome) -> Answer {
 /// The key of the account in a field, and those of the field `cosigners`.
 pub(super) fn signers(call: &Call<'_>, field: &str) -> Result<Vec<Arc<SigningKey>>, Rejection> {
     let mut keys = vec![call.signer(&call.body, field)?];
-    for name in call.body.texts("cosigners") {
-        let named = Value::Object(vec![("cosigners".into(), Value::String(name.into()))]);
-        keys.push(call.signer(&Fields::of(&named), "cosigners")?);
-    }
+    keys.extend(cosigners(call, &call.body, keys[0].public())?);
     Ok(keys)
 }
 

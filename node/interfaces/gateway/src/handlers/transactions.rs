@@ -25,7 +25,7 @@ const NOT_PASSED: [&str; 3] = ["docs", "feed", "stream"];
 const SHARD: &str = "shard=";
 
 pub(crate) fn history(call: &Call<'_>) -> Answer {
-    let asset = call.parameters.id("id")?;
+    let asset = call.asset_id(&call.parameters, "id")?;
     let query = call.current_query()?;
     let scale = call.scale(&asset)?;
     let shard = match call.parameters.text("shard") {

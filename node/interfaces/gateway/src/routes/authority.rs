@@ -65,4 +65,5 @@ const FREEZE_STATE: Schema = Schema { name: "FreezeState", fields: &[
     required("frozen",         Boolean, "The state that was asked for"),
     optional("transaction_id", Id,      "Left out if that was the state already"),
     optional("height",         NUMBER,  "The block that has committed it"),
+    PRUNED,
 ]};

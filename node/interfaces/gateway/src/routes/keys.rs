@@ -6,7 +6,7 @@ use crate::handlers::keys;
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/closeKey", path: "/v1/accounts/{name}/closed-keys", summary: "Close an idempotency key, or get its first result",
-        action: Action::Transfer, parameters: &[SIGNING_ACCOUNT], body: Some(&CLOSE_KEY), answer: Object(&FINAL_KEY),
+        action: Action::AnyWrite, parameters: &[SIGNING_ACCOUNT], body: Some(&CLOSE_KEY), answer: Object(&FINAL_KEY),
         handler: Direct(keys::close), ..POST },
 ];
 

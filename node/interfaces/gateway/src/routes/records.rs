@@ -71,6 +71,7 @@ const ACCEPTED: Schema = Schema { name: "Accepted", fields: &[
     required("version",        NUMBER, "The version of its class whose powers apply to the record"),
     optional("transaction_id", Id,     "Left out if they applied already"),
     optional("height",         NUMBER, "The block that has committed it"),
+    PRUNED,
 ]};
 
 #[rustfmt::skip]

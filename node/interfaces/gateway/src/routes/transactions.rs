@@ -6,7 +6,7 @@ use crate::handlers::transactions;
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/getHistory", path: "/v1/assets/{id}/history", summary: "The transactions of an asset, of all accounts",
-        action: Action::Ledger, parameters: &[ID, READER, SHARD, LIMIT, CURSOR], answer: Object(&TRANSACTION_PAGE),
+        action: Action::Ledger, parameters: &[Field { name: "id", ..ASSET }, READER, SHARD, LIMIT, CURSOR], answer: Object(&TRANSACTION_PAGE),
         handler: Direct(transactions::history), ..GET },
     Route { label: "gateway/getTransaction", path: "/v1/transactions/{id}", summary: "A committed transaction",
         parameters: &[ID, INVOLVED, READER], answer: Object(&TRANSACTION), handler: Direct(transactions::transaction), ..GET },

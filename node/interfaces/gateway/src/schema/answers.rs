@@ -16,6 +16,11 @@ pub(crate) const SHOWN_METADATA: Field =
     optional("metadata", FreeForm, "The metadata of the transaction");
 pub(crate) const ERASED: Field =
     optional("erased", Boolean, "True if data and metadata were erased");
+pub(crate) const PRUNED: Field = optional(
+    "pruned",
+    Boolean,
+    "True if the first write with this key is pruned, so that the request could not be fully compared with it",
+);
 pub(crate) const FROZEN: Field = optional("frozen", Boolean, "True if the authority has frozen it");
 pub(crate) const WITHDRAWN: Field =
     optional("withdrawn", Boolean, "True if the authority has withdrawn it");
@@ -26,7 +31,7 @@ pub(crate) const NEXT: Field =
 #[rustfmt::skip]
 pub(crate) const WRITTEN: Schema = Schema { name: "Written", fields: &[
     optional("asset_id", Id, "The asset, record or attestation; left out for a class"),
-    TRANSACTION_ID, HEIGHT,
+    TRANSACTION_ID, HEIGHT, PRUNED,
     optional("warnings", TEXTS, "Of an update: one for each sealed field that it leaves out"),
 ]};
 

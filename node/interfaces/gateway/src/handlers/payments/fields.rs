@@ -50,7 +50,7 @@ pub(super) fn owners(call: &Call<'_>, fields: &Fields<'_>) -> Result<Condition, 
 }
 
 /// The keys of the field `cosigners`.
-pub(super) fn cosigners(
+pub(crate) fn cosigners(
     call: &Call<'_>,
     fields: &Fields<'_>,
     payer: PublicKey,
