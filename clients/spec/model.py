@@ -11,9 +11,8 @@ OPERATIONS = 25
 
 
 class Model:
-    def __init__(self, seed: int, splits: bool = True) -> None:
+    def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)
-        self.splits = splits
         self.balances: dict[str, Counter[str]] = {}
         self.classes: dict[str, str] = {}
         self.done: list[Step] = []
@@ -106,7 +105,7 @@ class Model:
             case "retire":
                 held[owner] -= amount
                 self.write(step | {"retire": amount})
-            case "split" if self.splits:
+            case "split":
                 held[owner] -= 1
                 names = " ".join(["retirement", *(self.new_asset(class_, owner, 1) for _ in range(2))])
                 self.write(

@@ -120,7 +120,7 @@ pub(crate) fn client_of_shards(list: &ShardList, settings: &Settings) -> Result<
 }
 
 fn configured(builder: Builder, Settings { ca, api_key, .. }: &Settings) -> Builder {
-    let mut builder = builder.idle_connections(CALLS_MAX / 4);
+    let mut builder = builder.idle_connections(CALLS_MAX / 4).inventing_merge_metadata();
     if let Some(path) = ca {
         builder = builder.ca_file(path);
     }

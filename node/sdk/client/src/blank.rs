@@ -38,7 +38,8 @@ impl Client {
         let class = self.class_from_state(asset)?.ok_or(PaymentError::NeedsMetadata)?;
         let schema = self.registered_class(&class.name, Some(class.version))?.0.metadata_schema;
         let schema = schema.and_then(|schema| serde_json::from_str(schema.get()).ok());
-        let metadata = schema.and_then(fitting::least_object);
+        let metadata =
+            schema.and_then(|schema| fitting::least_object(schema, self.0.limits.invents_metadata));
         let metadata = metadata.ok_or(PaymentError::NeedsMetadata)?.to_string();
         if let Some(rules) = class.metadata_schema {
             rules

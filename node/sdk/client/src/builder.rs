@@ -30,6 +30,8 @@ pub(crate) struct Limits {
     pub(crate) retries: u32,
     /// The time that a validator has for a second opinion, before the next one is asked too.
     pub(crate) hedge_after: Duration,
+    /// Whether a merge may get a made-up text for a pattern, or one of several values of an `enum`.
+    pub(crate) invents_metadata: bool,
 }
 
 impl Builder {
@@ -40,6 +42,7 @@ impl Builder {
             retries: 5,
             // Tests expect the validators to answer in their order, however slow the machine is.
             hedge_after: Duration::from_secs(if cfg!(test) { 600 } else { 2 }),
+            invents_metadata: false,
         };
         Self {
             urls,
@@ -101,6 +104,12 @@ impl Builder {
     /// The number of unused connections that stay open. The default is 32.
     pub fn idle_connections(self, idle_connections: usize) -> Self {
         Self { idle_connections, ..self }
+    }
+
+    /// Lets automatic merges make up the metadata that a class requires, for callers that know nothing of outputs.
+    #[doc(hidden)]
+    pub fn inventing_merge_metadata(self) -> Self {
+        Self { limits: Limits { invents_metadata: true, ..self.limits }, ..self }
     }
 
     /// Calls `observer` with each [`Notice`], on a thread that uses the client. It must not pay with this client.

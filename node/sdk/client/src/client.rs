@@ -21,6 +21,7 @@ use crate::{
     sender::Sender,
     shards::Membership,
     transfer::{Queues, TakenOutputs},
+    writes::RequestSecrets,
 };
 
 /// A client of one federation. Clones share the connections, the current validator, the highest height that was seen
@@ -64,6 +65,7 @@ pub(crate) struct State {
     pub(crate) queues: Queues,
     pub(crate) taken: TakenOutputs,
     pub(crate) sender: Sender,
+    pub(crate) request_secrets: RequestSecrets,
 }
 
 impl Client {

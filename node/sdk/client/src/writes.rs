@@ -13,7 +13,7 @@ use std::sync::{
 
 use cairn_ledger::limits::GROUP_MEMBERS_MAX;
 
-pub(crate) use self::repetition::Term;
+pub(crate) use self::repetition::{RequestSecrets, Term};
 pub use self::{
     repetition::NamedRequest,
     step::{Change, Step},

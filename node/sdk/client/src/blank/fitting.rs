@@ -28,10 +28,12 @@ struct Search<'s> {
     /// The whole schema as `$defs/root`, so that its references hold beside any of its parts.
     document: &'s Value,
     work_left: usize,
+    invents: bool,
 }
 
-/// The least object that fits, if the search finds one.
-pub(super) fn least_object(mut schema: Value) -> Option<Value> {
+/// The least object that fits, if the search finds one. Unless it `invents`, it has no text for a pattern, and never
+/// chooses among the values of an `enum`.
+pub(super) fn least_object(mut schema: Value, invents: bool) -> Option<Value> {
     let root = schema.as_object_mut()?;
     root.remove("$id");
     root.remove("id");
@@ -42,7 +44,7 @@ pub(super) fn least_object(mut schema: Value) -> Option<Value> {
         document["$schema"] = dialect;
     }
     let schemas = [&json!({"type": "object"}), &document["$defs"]["root"]];
-    Search { document: &document, work_left: WORK_MAX }.least(&schemas, &[], 0)
+    Search { document: &document, work_left: WORK_MAX, invents }.least(&schemas, &[], 0)
 }
 
 impl<'s> Keywords<'s> {
@@ -114,7 +116,7 @@ impl<'s> Search<'s> {
             return Some(Value::Null);
         }
         for keywords in self.variants(schemas, 0) {
-            let mut scalars = scalars(&keywords, taken.len());
+            let mut scalars = scalars(&keywords, taken.len(), self.invents);
             while let Some(scalar) = scalars.next().filter(|_| self.work_left > 0) {
                 if accepts(self, &scalar) {
                     return Some(scalar);
@@ -211,14 +213,26 @@ impl<'s> Search<'s> {
 }
 
 /// The candidates that need no search, the blank ones first. They suffice for `taken` other values and one more.
-fn scalars(keywords: &Keywords<'_>, taken: usize) -> impl Iterator<Item = Value> + use<> {
+fn scalars(
+    keywords: &Keywords<'_>,
+    taken: usize,
+    invents: bool,
+) -> impl Iterator<Item = Value> + use<> {
     let listed = keywords.all("enum").filter_map(Value::as_array).flatten();
-    let listed = Vec::from_iter(keywords.all("const").chain(listed).cloned());
+    let mut listed = Vec::from_iter(keywords.all("const").chain(listed).cloned());
     let has_list = !listed.is_empty();
+    if !invents
+        && listed.iter().any(|value| *value != listed[0])
+        && keywords.all("const").next().is_none()
+    {
+        listed.clear();
+    }
+    let has_texts =
+        keywords.allow("string") && (invents || keywords.all("pattern").next().is_none());
     let numbers = numbers(keywords, taken);
     let is_decimal = keywords.all("format").any(|format| format == "decimal");
     let decimals = Vec::from_iter(numbers.iter().filter(|_| is_decimal).map(Value::to_string));
-    let texts = (!has_list && keywords.allow("string")).then(|| texts(keywords, taken));
+    let texts = (!has_list && has_texts).then(|| texts(keywords, taken));
     let texts = decimals.into_iter().chain(texts.into_iter().flatten()).map(Value::from);
     let others = texts.chain(numbers).chain([json!(false), json!(true)]).filter(move |_| !has_list);
     [json!(""), json!(0), json!(false)].into_iter().chain(listed).chain(others)
@@ -274,7 +288,7 @@ mod tests {
         let code = json!({"type": "string", "pattern": "^[A-Z]{3}$"});
         let schema =
             json!({"$defs": {"code": code}, "required": ["a"], "properties": {"a": field}});
-        least_object(schema).map(|object| object["a"].clone())
+        least_object(schema, true).map(|object| object["a"].clone())
     }
 
     #[test]
@@ -315,6 +329,20 @@ mod tests {
         ];
         for (field, expected) in table {
             assert_eq!(least(&field), Some(expected), "{field}");
+        }
+    }
+
+    #[test]
+    fn without_inventing_only_blank_and_single_values_fit() {
+        let table = [
+            (json!({"type": "string", "minLength": 2}), Some(json!({"a": "--"}))),
+            (json!({"enum": ["sale"]}), Some(json!({"a": "sale"}))),
+            (json!({"enum": ["sale", "gift"]}), None),
+            (json!({"type": "string", "pattern": "^O-[0-9]+$"}), None),
+        ];
+        for (field, expected) in table {
+            let schema = json!({"required": ["a"], "properties": {"a": field}});
+            assert_eq!(least_object(schema, false), expected, "{field}");
         }
     }
 

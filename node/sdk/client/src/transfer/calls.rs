@@ -53,7 +53,8 @@ impl Client {
 
     /// Makes requests that have steps, on a chain with idempotency keys.
     pub(crate) fn queue_requests(&self, requests: Vec<WriteRequest>) -> Vec<Result<Vec<Sent>>> {
-        let mut requests = Vec::from_iter(requests.into_iter().map(Request::new));
+        let mut requests =
+            Vec::from_iter(requests.into_iter().map(|request| Request::new(request, self)));
         // This saves the round some work. It meets any error again, and looks for a repetition before it answers.
         for request in &mut requests {
             if request.complete(self).is_err_and(|error| error.is_transient()) {

@@ -23,10 +23,10 @@ pub(super) struct Request {
 }
 
 impl Request {
-    pub(super) fn new(mut write: WriteRequest) -> Self {
+    pub(super) fn new(mut write: WriteRequest, client: &Client) -> Self {
         let is_named = write.name.is_some();
         write.name.get_or_insert_with(|| NamedRequest::new(random_name(), ""));
-        Self { terms: write.terms(), write, is_named, until: None, payments: Vec::new() }
+        Self { terms: write.terms(client), write, is_named, until: None, payments: Vec::new() }
     }
 
     /// Sets its deadline, and reads what its transfers need apart from their outputs.

@@ -5,6 +5,7 @@
 //! and pruning remove that hash, and `remains` then compares what is left.
 
 mod remains;
+mod secrets;
 pub(super) mod uses;
 
 use std::sync::Arc;
@@ -13,7 +14,11 @@ use cairn_ledger::{idempotency::IdempotencyKey, ids::Hash};
 use ring::hmac;
 use sha2::{Digest, Sha256};
 
-use self::uses::{KeyUse, WantedKey};
+pub(crate) use self::secrets::RequestSecrets;
+use self::{
+    secrets::request_secret,
+    uses::{KeyUse, WantedKey},
+};
 use super::{Change, Step, WriteRequest};
 use crate::{
     Client, Create, Height, Parsed, PublicKey, Result, Sent, SigningKey, Transfer, terms::value_of,
@@ -73,9 +78,12 @@ impl NamedRequest {
 
     /// The hash of the request for one idempotency key, keyed with the secret of its payer.
     fn hash_for(&self, key: &IdempotencyKey, payer: &SigningKey) -> String {
-        let secret = hmac::Key::new(hmac::HMAC_SHA256, &request_secret(payer));
+        self.hash_with(key, &request_secret(payer))
+    }
+
+    fn hash_with(&self, key: &IdempotencyKey, secret: &hmac::Key) -> String {
         let text = format!("cairn/request/1 {} {}", key.hash, self.request);
-        Hash(hmac::sign(&secret, text.as_bytes()).as_ref().as_chunks().0[0]).to_string()
+        Hash(hmac::sign(secret, text.as_bytes()).as_ref().as_chunks().0[0]).to_string()
     }
 
     fn first_hash(&self, payer: &SigningKey) -> String {
@@ -106,11 +114,12 @@ impl WriteRequest {
     /// The term of each step. A step has none if the request has no name, or the step has an idempotency key of its own.
     /// The first step of each signer has the key itself, so the ledger also notices a request that has the same signers
     /// in another order.
-    pub(crate) fn terms(&self) -> Vec<Option<Term>> {
+    pub(crate) fn terms(&self, client: &Client) -> Vec<Option<Term>> {
         let Some(name) = &self.name else { return vec![None; self.steps.len()] };
         let mut terms = vec![None; self.steps.len()];
         for (at, key) in self.keys(&name.key) {
-            terms[at] = Some(Term { key, request: name.hash_for(&key, self.steps[at].payer()) });
+            let secret = client.0.state.request_secrets.of(self.steps[at].payer());
+            terms[at] = Some(Term { key, request: name.hash_with(&key, &secret) });
         }
         terms
     }
@@ -243,7 +252,7 @@ impl Client {
                 }
                 KeyUse::Stored(earlier) => {
                     is_proven = true;
-                    let hash = name.hash_for(key, step.payer());
+                    let hash = name.hash_with(key, &self.0.state.request_secrets.of(step.payer()));
                     has_request(&earlier.transaction, &hash).then_some(earlier.sent)
                 }
                 KeyUse::Pruned(pruned) => step.as_pruned(self, pruned)?,
@@ -323,16 +332,6 @@ impl Term {
 fn has_request(transaction: &Parsed, request: &str) -> bool {
     let found = request_in(&String::from_utf8_lossy(transaction.bytes()));
     found == Some(Hash(Sha256::digest(request).into()).to_string())
-}
-
-/// A secret that is the same for a key in a file and in a signer: the seed that [`SigningKey::external`] derives.
-fn request_secret(signer: &SigningKey) -> Vec<u8> {
-    if signer.is_external() {
-        signer.seed().to_vec()
-    } else {
-        // The given key may have entropy.
-        SigningKey::from_seed(signer.seed()).sign(b"cairn/secret/1")[32..].to_vec()
-    }
 }
 
 fn request_in(transaction: &str) -> Option<String> {
