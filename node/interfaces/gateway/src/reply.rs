@@ -20,6 +20,8 @@ pub(crate) struct Reply {
     pub(crate) sent: Vec<Sent>,
     /// The statement of a reader key. The library does not say whether it is new.
     pub(crate) published: Option<TransactionId>,
+    /// Whether the write is signed, and waits for other parties.
+    pub(crate) is_offered: bool,
     /// The revision of a record, for `ETag`.
     pub(crate) revision: Option<u32>,
     /// The height at which an answer of API v2 is true.

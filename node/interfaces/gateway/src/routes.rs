@@ -88,8 +88,9 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Route> {
 }
 
 impl Route {
+    /// A read whose input is too large for a query is a POST too.
     pub(crate) fn is_write(&self) -> bool {
-        self.method != "GET"
+        self.method != "GET" && self.action != Action::Read
     }
 
     pub(crate) fn is_list(&self) -> bool {

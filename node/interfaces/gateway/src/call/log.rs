@@ -29,6 +29,7 @@ pub(crate) fn begun(call: &Call<'_>) {
 pub(crate) fn ended(call: &Call<'_>, result: Result<&Reply, &Rejection>) {
     let mut ids = String::new();
     let outcome = match result {
+        Ok(reply) if reply.is_offered => "offered",
         Ok(reply) => {
             for id in reply.sent.iter().map(|sent| sent.id).chain(reply.published) {
                 add(&mut ids, &id.to_string());

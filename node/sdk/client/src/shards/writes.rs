@@ -70,6 +70,17 @@ impl Shards {
         outcomes.into_values().collect()
     }
 
+    /// The first shard that a step of a request cannot do without.
+    pub(crate) fn needed_by_steps(&self, request: &WriteRequest) -> Result<Option<&Client>> {
+        let mut placer = Placer::new(self);
+        request.steps.iter().find_map(|step| placer.needed_by(&step.change).transpose()).transpose()
+    }
+
+    /// A request that names its assets as a shard does.
+    pub(crate) fn request_on(&self, shard: &Client, request: WriteRequest) -> Result<WriteRequest> {
+        Ok(self.placed(0, shard, request)?.request)
+    }
+
     fn write_run(&self, run: Run<'_>) -> Vec<(usize, Outcome)> {
         let batches = Vec::from_iter(run.by_shard.into_values());
         let write = |batch: &Vec<Placed<'_>>| {

@@ -93,7 +93,6 @@ impl Step {
     }
 
     /// Its unsigned transaction.
-    #[allow(dead_code, reason = "offers use it")]
     pub(crate) fn prepare(&self, client: &Client, term: Option<&Term>) -> Result<Option<Prepared>> {
         self.prepare_until(client, term, None, &mut KnownClasses::default())
     }

@@ -46,7 +46,7 @@ pub(crate) fn countersign(call: &Call<'_>) -> Answer {
     let state = shown::state(call, &offer).map_err(|cause| {
         Rejection::unknown(cause.0.code, sent.first().map(|sent| sent.id), &cause.0.detail)
     })?;
-    Ok(Reply { sent, ..Reply::of(state.and(effects)) })
+    Ok(Reply { is_offered: sent.is_empty(), sent, ..Reply::of(state.and(effects)) })
 }
 
 fn agreements(

@@ -70,7 +70,7 @@ fn offer(list: &mut AtomicList<'_>) -> Answer {
         Ok(Offered::Open(offer)) => {
             let offer_id = offer.review.group.hash().to_string();
             tracing::info!(target: LOG_TARGET, request_id = call.request_id, offer_id, "an offer is signed");
-            Ok(Reply::of(shown::offer(&call, &offer)?))
+            Ok(Reply { is_offered: true, ..Reply::of(shown::offer(&call, &offer)?) })
         }
         Ok(Offered::Committed(sent)) => repeated(&call, sent),
         Err(error) => Err(located(error, list, &plan, &asks)),

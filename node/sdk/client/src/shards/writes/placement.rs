@@ -107,7 +107,7 @@ impl<'a> Placer<'a> {
     }
 
     /// The only shard that can take a change.
-    fn needed_by(&mut self, change: &Change) -> Result<Option<&'a Client>> {
+    pub(super) fn needed_by(&mut self, change: &Change) -> Result<Option<&'a Client>> {
         let shards = self.shards;
         match change {
             Change::Class(..) => Ok(Some(shards.first())),

@@ -62,7 +62,7 @@ impl Client {
         if let Some(at) = asked.iter().position(|asked| signers.contains(&asked.from)) {
             return Err(OfferError::AsksItself(at));
         }
-        if request.name.is_some() && request.terms().iter().all(Option::is_none) {
+        if request.name.is_some() && request.terms(self).iter().all(Option::is_none) {
             return Err(OfferError::KeyUnused);
         }
         let shards = self.shards();
@@ -84,6 +84,7 @@ impl Client {
         }
         if let Some(shards) = &shards {
             gather(shards, shard, &mut request)?;
+            request = shards.request_on(shard, request)?;
         }
         shard.reserve(&mut request, until)?;
         shard.sign_offer(&request, theirs, until).map(|offer| Offered::Open(Box::new(offer)))
@@ -108,7 +109,7 @@ impl Client {
     ) -> Result<Offer, OfferError> {
         let mut members = Vec::new();
         let mut own_steps = Vec::new();
-        for (at, (step, term)) in request.steps.iter().zip(request.terms()).enumerate() {
+        for (at, (step, term)) in request.steps.iter().zip(request.terms(self)).enumerate() {
             let member = step.prepare(self, term.as_ref());
             if let Some(member) = member.map_err(|error| OfferError::Step(at, error))? {
                 members.push(member);
@@ -181,7 +182,7 @@ impl Client {
             sent.map(|sent| sent[0])
         };
         // The keyed hash stands for the key and the request, and reveals neither.
-        let term = offer.terms().into_iter().flatten().next();
+        let term = offer.terms(self).into_iter().flatten().next();
         let name =
             term.map(|term| NamedRequest::new(format!("offer {} {asset}", term.request), ""));
         let sent = pay(name)?;
@@ -232,13 +233,16 @@ fn reserves(steps: &[Step]) -> Result<Vec<Reserve>> {
     Ok(reserves)
 }
 
-/// A shard on which the first other party has its side. Each shard has idempotency keys of its own, so a named request
-/// always gets the home of the first asset that it asks for.
+/// The shard that a step needs, or one on which the first other party has its side. Each shard has idempotency keys of
+/// its own, so a named request takes no balance into account: it gets the home of the first asset that it asks for.
 fn shard_for<'a>(
     shards: &'a Shards,
     request: &WriteRequest,
     asked: &[AskedTransfer],
 ) -> Result<&'a Client> {
+    if let Some(shard) = shards.needed_by_steps(request)? {
+        return Ok(shard);
+    }
     let first = &asked[0];
     if request.name.is_some() {
         return shards.home(&first.transfer.asset);
