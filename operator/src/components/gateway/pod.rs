@@ -15,7 +15,10 @@ use k8s_openapi::{
 };
 use serde_json::Value;
 
-use super::{ANNOTATION_FINGERPRINT, Gateway, config::FOLDER};
+use super::{
+    ANNOTATION_FINGERPRINT, Gateway,
+    config::{FOLDER, keeps_names},
+};
 use crate::{
     manifest::hash,
     names::{ANNOTATION_CONFIG, PORT_GATEWAY, PORT_GATEWAY_ADMIN},
@@ -119,6 +122,8 @@ fn variables(gateway: &Gateway<'_>) -> Vec<EnvVar> {
     let access = &gateway.spec.ledger;
     let mut variables =
         vec![variable("CAIRN_LOG_FORMAT", "json"), variable("CAIRN_URL", &gateway.ledger_url)];
+    // An earlier image ignores the variable, and would refuse the key in `gateway.toml`.
+    variables.push(variable("CAIRN_GATEWAY_KEEP_NAMES", &keeps_names(gateway.spec).to_string()));
     if access.ca_secret.is_some() {
         variables.push(variable("CAIRN_CA", &format!("{FOLDER}-ca/ca.crt")));
     } else if gateway.ca_bundle().is_some() {
