@@ -47,6 +47,8 @@ class Player:
             return {name: self.filled(it) for name, it in value.items()}
         if isinstance(value, list):
             return [self.filled(it) for it in value]
+        if isinstance(value, str) and " $" in value:
+            value = re.sub(r"(?<= )\$(\w+)", lambda word: str(self.values.get(word[1], word[0])), value)
         if not isinstance(value, str) or not (found := re.fullmatch(r"\$(\w+)(\.address|\.mistyped)?", value)):
             return value.replace("$name", self.name) if isinstance(value, str) else value
         if found[1] in self.values:

@@ -84,6 +84,7 @@ pub(super) fn documented_routes() -> Vec<(&'static str, MethodRouter<Arc<Api>>)>
         ("/api/v2/claims", post(records::claims)),
         ("/api/v2/classes/{name}/freezes", get(standing::freezes)),
         ("/api/v2/outputs", get(select::outputs)),
+        ("/api/v2/outputs/{id}/{index}/spender", get(related::spender)),
         ("/api/v2/statements", get(select::statements)),
         ("/api/v2/classes", get(classes::list)),
         ("/api/v2/classes/{name}", get(classes::one)),

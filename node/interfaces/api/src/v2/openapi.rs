@@ -114,6 +114,7 @@ const SEARCH_ROUTES: [&str; 11] = [
         select::statements,
         related::group,
         related::body,
+        related::spender,
         classes::list,
         classes::one,
         classes::unique_value,

@@ -1,10 +1,20 @@
-//! Routes that find committed transactions by their terms: by the hash of a body, and by a group.
+//! Routes that find committed transactions by the hash of a body, by a group, and by an output that they spend.
 
 use std::sync::Arc;
 
-use axum::{Json, extract::State, http::Uri, response::Response};
+use axum::{
+    Json,
+    extract::{Path, State, rejection::PathRejection},
+    http::Uri,
+    response::Response,
+};
 use cairn_api_types::{Page, Report, Step, schema};
-use cairn_ledger::registry::body_key;
+use cairn_ledger::{
+    ids::{Height, OutputReference, TransactionId},
+    registry::body_key,
+};
+use serde::Serialize;
+use utoipa::ToSchema;
 
 use super::{
     criteria::parse_hash,
@@ -92,4 +102,56 @@ async fn get_group(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiE
     });
     let items = reading.await?;
     Ok(with_height(height, Json(Page { as_of: height, items, next_cursor: None, explain: None })))
+}
+
+/// The transaction that has spent an output.
+#[derive(Serialize, ToSchema)]
+struct Spender {
+    /// Null if the output is unspent, or if its transaction has no such output.
+    #[schema(value_type = Option<schema::Id>)]
+    spent_by: Option<TransactionId>,
+    /// The height at which this is valid.
+    #[schema(value_type = u64)]
+    as_of: Height,
+}
+
+/// The spender of an output
+///
+/// The committed transaction that has spent an output. It needs no search index.
+#[utoipa::path(
+    get,
+    path = "/api/v2/outputs/{id}/{index}/spender",
+    operation_id = "get_spender",
+    tag = "outputs",
+    params(
+        ("id" = schema::Id, Path, description = "The transaction that has created the output"),
+        ("index" = u32, Path, description = "The index of the output in that transaction"),
+    ),
+    responses((status = 200, description = "Its spender, if any", body = Spender), NotFound, CommonFailures),
+)]
+pub(super) async fn spender(
+    State(api): ApiState,
+    path: Result<Path<(String, u32)>, PathRejection>,
+    uri: Uri,
+) -> Response {
+    respond(get_spender(&api, path, &uri).await)
+}
+
+async fn get_spender(
+    api: &Arc<Api>,
+    path: Result<Path<(String, u32)>, PathRejection>,
+    uri: &Uri,
+) -> Result<Response, ApiError> {
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
+    let Path((id, index)) = path.map_err(|_| malformed_path())?;
+    let transaction = parse_id_in_path(&id)?;
+    let as_of = api.latest_height();
+    let reading = api.read_blocking(move |query| {
+        if query.committed_at(&transaction, as_of)?.is_none() {
+            return Err(ApiError::missing("committed transaction", transaction, as_of));
+        }
+        Ok(query.spenders(vec![OutputReference { transaction, index }], as_of)?.remove(0))
+    });
+    let spent_by = reading.await?;
+    Ok(with_height(as_of, Json(Spender { spent_by, as_of })))
 }

@@ -65,7 +65,7 @@ const ADDRESS: Schema = Schema { name: "Account", fields: &[
 const BALANCE: Schema = Schema { name: "Balance", fields: &[
     ASSET_ID,
     required("amount",   Amount,  "What the account owns alone, without holds"),
-    optional("held",     Amount,  "What it has put into open holds"),
+    optional("held",     Amount,  "What it has put into holds that have not ended. A payment can also use those past their `until`"),
     optional("incoming", Amount,  "What open holds have for it"),
     optional("joint",    Amount,  "What it owns together with others"),
     optional("frozen",   Boolean, "True if the authority has frozen the asset or the account"),
@@ -81,6 +81,7 @@ const STATEMENT_ENTRY: Schema = Schema { name: "StatementEntry", fields: &[
     required("counterparties", TEXTS,  "Up to 16 addresses on the other side"),
     optional("counterparty_accounts", List(&Object(&ADDRESS)), "Those of them that are own accounts, if a grant names them"),
     SHOWN_METADATA, ERASED,
+    holds::OF_HOLD, holds::HOLD_ENDING, holds::CAPTURED,
 ]};
 
 const ACCOUNT_PAGE: Schema =

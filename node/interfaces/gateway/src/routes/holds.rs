@@ -67,9 +67,7 @@ const RECEIVER_ADDRESS: Field = required("to_address", Text, "The receiver");
 const DEADLINE: Field = required("until", Time, "Its deadline");
 
 /// The fields of a statement's line.
-#[expect(dead_code, reason = "the schema of a line does not list it yet")]
 pub(super) const OF_HOLD: Field = optional("hold_id", Id, "The hold that it begins or ends");
-#[expect(dead_code, reason = "the schema of a line does not list it yet")]
 pub(super) const HOLD_ENDING: Field = optional(
     "hold_state",
     Text,

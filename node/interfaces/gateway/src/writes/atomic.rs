@@ -147,7 +147,7 @@ impl<'a> AtomicList<'a> {
                 Ok(plan) => plan,
                 Err(rejection) => {
                     let first = self.call.first_result().ok_or(rejection)??;
-                    return self.replies(&self.keyed_places(), &first);
+                    return self.replies(&self.former_places(&first), &first);
                 }
             };
             self.call.request.charge(plan.steps.len().saturating_sub(self.elements.len()))?;
@@ -155,9 +155,8 @@ impl<'a> AtomicList<'a> {
             let outcome = self.call.write(plan.steps.clone());
             if !(plan.steps.iter().any(Step::has_own_key) && rivals.have_grown(&outcome)?) {
                 let sent = outcome.map_err(|error| self.rejection(&plan, error))?;
-                // A repetition has only the transactions with the key of the list.
-                let places =
-                    if sent.len() == plan.steps.len() { plan.places } else { self.keyed_places() };
+                let is_as_planned = sent.len() == plan.steps.len();
+                let places = if is_as_planned { plan.places } else { self.former_places(&sent) };
                 return self.replies(&places, &sent);
             }
         }
@@ -203,15 +202,20 @@ impl<'a> AtomicList<'a> {
         Ok(plan)
     }
 
-    /// The places among those transactions of a list that have its key. An element that has no plan any more has had one.
-    fn keyed_places(&self) -> Vec<Vec<usize>> {
+    /// The places among the transactions of an earlier run. An element that has no plan any more has had one step. A
+    /// refund has had statements and then a transfer, of which pruning leaves only the statement with the list's key.
+    fn former_places(&self, sent: &[Sent]) -> Vec<Vec<usize>> {
         let mut places: Vec<Vec<usize>> = Vec::new();
         let mut next = 0;
         for (element, first) in self.elements.iter().zip(self.first_of_payments()) {
             places.push(first.map(|first| places[first].clone()).unwrap_or_else(|| {
                 let from = next;
-                let steps = element.plan().unwrap_or_default();
-                next += steps.iter().filter(|step| !step.has_own_key()).count().max(1);
+                next += if element.member.name == "reverse" {
+                    let is_statement = |sent: &&Sent| sent.asset == sent.id && !sent.is_pruned();
+                    sent.iter().skip(from).take_while(is_statement).count() + 1
+                } else {
+                    element.plan().map_or(1, |steps| steps.len())
+                };
                 Vec::from_iter(from..next)
             }));
         }

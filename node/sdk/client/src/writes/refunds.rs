@@ -76,7 +76,6 @@ impl Repayment {
 
 impl WriteRequest {
     /// The payment, if its steps are those of one refund. The series of idempotency keys is on that payment's shard.
-    #[expect(dead_code, reason = "the placement on shards does not ask yet")]
     pub(crate) fn refunded_payment(&self) -> Option<TransactionId> {
         let (Step { change: Change::Transfer(transfer), .. }, others) = self.steps.split_last()?
         else {

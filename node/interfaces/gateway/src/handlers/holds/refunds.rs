@@ -40,9 +40,10 @@ pub(crate) fn refund(call: &Call<'_>) -> Plan {
     if amount.is_none() && refundable.completion().is_some() {
         return Ok(Vec::new());
     }
-    // The steps would go to the home of the asset, whose idempotency keys stop no rival.
-    if call.ledger.id_at_home(&asset)? != asset {
-        let why = "the payment is not on the home shard of its asset, so use `cairn asset reverse`";
+    // Among other writes, the steps would go to the home of the asset, whose idempotency keys stop no rival.
+    if call.element.is_some() && call.ledger.id_at_home(&asset)? != asset {
+        let why =
+            "the payment is not on the home shard of its asset, so its refund cannot be in a list";
         return Err(Rejection::own(NOT_POSSIBLE, why).in_field(PAYMENT));
     }
     let steps = payment.shard.refund_steps(&refundable, amount, &receiver);

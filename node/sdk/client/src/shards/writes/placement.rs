@@ -67,6 +67,9 @@ impl<'a> Placer<'a> {
     fn place(&mut self, number: usize, request: &WriteRequest) -> Result<Place<'a>> {
         let steps = &request.steps[..];
         let first = steps.first().ok_or(PaymentError::NoKey)?;
+        if let Some(payment) = request.refunded_payment() {
+            return self.shards.having(&payment).map(Place::Shard);
+        }
         match steps {
             [Step { change: Change::Freeze { .. }, .. }] => return Ok(Place::ByAuthority),
             [Step { change: Change::Act(act), .. }]
