@@ -111,6 +111,13 @@ impl Escrowed {
 }
 
 impl EscrowEnd {
+    /// An idempotency key that only an equal end has too. With metadata it has none, because anybody could test a guess.
+    pub(crate) fn name(&self) -> Option<String> {
+        let OutputReference { transaction, index } = self.escrow.output;
+        let is_plain = checked_metadata(&self.metadata).is_ok_and(|metadata| metadata == "null");
+        is_plain.then(|| format!("end of {transaction}:{index} with {}", self.taken))
+    }
+
     fn sign(&self, key: &SigningKey) -> Result<Vec<u8>> {
         Ok(Protection::salt_only().repeatable(&self.prepare(key)?, &[key], 0)?.signed)
     }

@@ -47,6 +47,9 @@ impl Client {
         writes: &[(Write<'_>, &SigningKey)],
         name: Option<&NamedRequest>,
     ) -> Result<Vec<Sent>> {
+        if writes.is_empty() && name.is_none() {
+            return Ok(Vec::new());
+        }
         let step = |(write, signer): &(Write<'_>, &SigningKey)| {
             Step::new(write.change(), Arc::new(signer.with_entropy(clock::random())))
         };

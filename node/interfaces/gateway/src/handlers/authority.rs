@@ -64,10 +64,10 @@ pub(super) fn public_keys(signers: &[Arc<SigningKey>]) -> Vec<PublicKey> {
     signers.iter().map(|key| key.public()).collect()
 }
 
-/// The attestation of a signer about itself that uses up the idempotency key of a write without effect. Otherwise a late
-/// repetition would undo what has been done since.
-pub(super) fn note(call: &Call<'_>, signer: PublicKey, data: &str) -> Option<Create> {
-    needs_transaction(call).then(|| Create::new(data).about(Subject::Key(signer)))
+/// The attestation that uses up the idempotency key of a write without effect. Otherwise a late
+/// repetition would undo what has been done since. Its subject must put it on the shard of that write.
+pub(super) fn note(call: &Call<'_>, subject: Subject, data: &str) -> Option<Create> {
+    needs_transaction(call).then(|| Create::new(data).about(subject))
 }
 
 /// The rejection if a committed write cannot be read for its answer.
@@ -117,7 +117,7 @@ fn set_frozen(call: &Call<'_>, frozen: bool) -> Plan {
         return Err(body.rejection("authority", ErrorCode::AuthoritySigner, why));
     }
     let reason = body.required("reason")?.to_owned();
-    let otherwise = note(call, signers[0].public(), NO_CHANGE);
+    let otherwise = note(call, Subject::Key(signers[0].public()), NO_CHANGE);
     Ok(vec![Step { change: Change::Freeze { target, frozen, reason, otherwise }, signers }])
 }
 

@@ -21,14 +21,8 @@ use crate::{
 
 const OFFER: &str = "offer";
 
-/// Anybody can write an offer that spends any output, and its review then confirms a guess at the amount. So it needs a
-/// grant that deals with other parties.
 pub(crate) fn review(call: &Call<'_>) -> Answer {
     refuse_key(call, "a review changes nothing")?;
-    if !call.sees_all() {
-        let parties = Mention { field: OFFER.to_owned(), role: Role::Recipient, name: None };
-        call.authorize_also(&[parties])?;
-    }
     Ok(Reply::of(shown::offer(call, &read(call)?)?))
 }
 
@@ -40,8 +34,13 @@ fn refuse_key(call: &Call<'_>, because: &str) -> Result<(), Rejection> {
     Err(Rejection::at(IDEMPOTENCY_KEY, ErrorCode::ParamInvalid, &why))
 }
 
-/// The field `offer`.
+/// The field `offer`. Anybody can write one that spends any output, and reading it then confirms a guess at the amount. So
+/// that needs a grant that deals with other parties.
 fn read(call: &Call<'_>) -> Result<Offer, Rejection> {
+    if !call.sees_all() {
+        let parties = Mention { field: OFFER.to_owned(), role: Role::Recipient, name: None };
+        call.authorize_also(&[parties])?;
+    }
     let invalid = |why: &str| Rejection::at(OFFER, ErrorCode::FieldValue, why);
     call.request.charge(1)?;
     call.client.read_offer(call.body.required(OFFER)?).map_err(|error| match error {

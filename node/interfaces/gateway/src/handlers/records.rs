@@ -3,7 +3,7 @@
 mod condition;
 
 use cairn_client::{
-    Error, ErrorCode, PaymentError, Sent, Update,
+    Error, ErrorCode, PaymentError, Sent, Subject, Update,
     api::registers::Record,
     ledger::{limits::GROUP_MEMBERS_MAX, register::Unchanged},
     writes::{Change, Step},
@@ -98,7 +98,7 @@ pub(crate) fn acceptance(call: &Call<'_>) -> Plan {
             let data = Object::default()
                 .text("note", &"a request to accept rules has changed nothing")
                 .json("version", &home.standing(&id)?.version_of_powers());
-            note(call, owner.public(), &data.finish()).map(Change::Create)
+            note(call, Subject::Asset(id), &data.finish()).map(Change::Create)
         }
     };
     Ok(Vec::from_iter(change.map(|change| Step::new(change, owner))))

@@ -9,9 +9,12 @@ use crate::{
     writes::{Change, SIGNED_FOR_MS, Step, Term, WriteRequest},
 };
 
+/// How often a group is signed again, although the rival may have spent an input for which there is no other.
+const DOUBTFUL_LOSSES_MAX: usize = 12;
+
 pub(super) struct Request {
-    /// It always has a name. A validator can call a transaction refused and pass it on, and with an idempotency key,
-    /// signing again is safe all the same.
+    /// It has a name if it may be signed again. A validator can call a transaction refused and pass it on, and with an
+    /// idempotency key, signing again is safe all the same.
     pub(super) write: WriteRequest,
     /// Whether the name is the caller's, and not a random one.
     pub(super) is_named: bool,
@@ -24,8 +27,21 @@ pub(super) struct Request {
 
 impl Request {
     pub(super) fn new(mut write: WriteRequest, client: &Client) -> Self {
+        let is_signed_once = match &write.steps[..] {
+            [step] => write.end.is_none() && !step.may_choose_again(),
+            _ => false,
+        };
+        // A deadline would make two transactions of equal calls, which are one without it.
+        if let [Step { change: Change::EscrowEnd(end, _), .. }] = &write.steps[..]
+            && write.name.is_none()
+            && !is_signed_once
+        {
+            write.name = end.name().map(|name| NamedRequest::new(name, ""));
+        }
         let is_named = write.name.is_some();
-        write.name.get_or_insert_with(|| NamedRequest::new(random_name(), ""));
+        if !is_named && !is_signed_once {
+            write.name = Some(NamedRequest::new(random_name(), ""));
+        }
         Self { terms: write.terms(client), write, is_named, until: None, payments: Vec::new() }
     }
 
@@ -73,8 +89,11 @@ impl Request {
         self.terms.iter().flatten().map(|term| term.key).chain(of_steps)
     }
 
-    /// Whether other transactions may do the same after these have lost to a rival.
-    pub(super) fn may_choose_again(&self) -> bool {
-        self.write.steps.iter().any(Step::may_choose_again)
+    /// Whether other transactions may do the same after these have lost to a rival, as so many have before.
+    pub(super) fn may_choose_again(&self, losses: usize) -> bool {
+        let steps = &self.write.steps;
+        let spends_nothing = |step: &Step| matches!(step.change, Change::Create(_));
+        let all_choose = steps.iter().all(|step| step.may_choose_again() || spends_nothing(step));
+        steps.iter().any(Step::may_choose_again) && (all_choose || losses < DOUBTFUL_LOSSES_MAX)
     }
 }

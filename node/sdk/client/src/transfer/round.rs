@@ -100,7 +100,7 @@ impl<'a> Round<'a> {
         EndedRound { answers: self.answers, unfinished: self.orders }
     }
 
-    /// An error concerns the orders that are left, of which none is signed.
+    /// An error concerns the orders that are left.
     fn write_as_chain(&mut self) -> Result<()> {
         self.answer_repeated_requests()?;
         self.answer_repeated_payments()?;
@@ -148,13 +148,22 @@ impl<'a> Round<'a> {
             for (order, error) in
                 orders.into_iter().zip(std::iter::from_fn(|| error.for_other_calls()))
             {
-                self.answer(order, Err(error));
+                self.give_up(order, error);
             }
         } else if let Some(order) = self.orders.pop_front_if(|order| order.request().is_some()) {
-            self.answer(order, Err(error));
+            self.give_up(order, error);
         } else {
             self.pay_first_alone();
         }
+    }
+
+    /// Ends an order without a lookup. One validator's word may be all that is known of its earlier transactions.
+    fn give_up(&mut self, order: Order, error: Error) {
+        let error = match order.sent.last() {
+            Some(id) => error.leaves_unknown(*id),
+            None => error,
+        };
+        self.answer(order, Err(error));
     }
 
     fn pay_first_alone(&mut self) {

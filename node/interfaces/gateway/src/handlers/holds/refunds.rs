@@ -48,8 +48,9 @@ pub(crate) fn refund(call: &Call<'_>) -> Plan {
     }
     let steps = payment.shard.refund_steps(&refundable, amount, &receiver);
     let steps = steps.map_err(|error| Rejection::from(error).blaming("amount"))?;
-    // The library finds a group whose answer was lost by the key of its request.
-    let is_named = call.idempotency_key.is_some() || steps.len() > 1;
+    // The library finds a group whose answer was lost by the key of its request. That step also keeps a list on the
+    // shard that has the other refunds.
+    let is_named = call.idempotency_key.is_some() || steps.len() > 1 || call.element.is_some();
     Ok(is_named.then(|| refundable.request_step(&receiver)).into_iter().chain(steps).collect())
 }
 

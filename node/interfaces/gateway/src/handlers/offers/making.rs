@@ -5,7 +5,10 @@ use std::slice;
 use cairn_client::{
     Decimals, Error, ErrorCode, Sent, TransactionId, Transfer,
     ledger::limits::GROUP_MEMBERS_MAX,
-    writes::offers::{AskedTransfer, OfferError, Offered},
+    writes::{
+        Step,
+        offers::{AskedTransfer, OfferError, Offered},
+    },
 };
 
 use super::{rejection, shown};
@@ -14,7 +17,7 @@ use crate::{
     call::{Call, amount, log, metadata},
     handlers::{Answer, TO},
     keys::IDEMPOTENCY_KEY,
-    rejection::Rejection,
+    rejection::{INSUFFICIENT_FUNDS, NOT_POSSIBLE, Rejection},
     reply::Reply,
     schema::Fields,
     writes::atomic::{AtomicList, ListPlan},
@@ -60,6 +63,12 @@ fn offer(list: &mut AtomicList<'_>) -> Answer {
     if plan.steps.len() + asks.len() > GROUP_MEMBERS_MAX {
         let why = format!("and `writes` need more than {GROUP_MEMBERS_MAX} transactions together");
         return Err(Rejection::at(ASKS, ErrorCode::FieldValue, &why));
+    }
+    // While the offer is open, the authority could reverse the same payment.
+    if plan.steps.iter().any(Step::has_own_key) {
+        return Err(
+            Rejection::own(NOT_POSSIBLE, "a refund cannot be part of an offer").in_field("writes")
+        );
     }
     let until = call.body.parsed::<jiff::Timestamp>("until");
     let until = until.ok_or_else(|| call.body.missing("until"))?.as_millisecond();
@@ -144,5 +153,9 @@ fn located(
 fn of_ask(error: Error, ask: &Ask<'_>) -> Rejection {
     let mut rejection = Rejection::in_scale(error, ask.scale);
     let field = rejection.0.field.take();
+    if rejection.0.code == Rejection::own(INSUFFICIENT_FUNDS, "").0.code {
+        // The credential may not read that balance.
+        "the party that is asked has less than this amount".clone_into(&mut rejection.0.detail);
+    }
     rejection.blaming(&ask.fields.path(field.as_deref().unwrap_or("from_address")))
 }

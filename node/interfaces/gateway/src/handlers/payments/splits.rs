@@ -67,7 +67,7 @@ pub(crate) fn answer(call: &Call<'_>, outcome: Outcome) -> Answer {
 
 /// The request retires and creates, so one grant must permit both for all its accounts.
 fn authorize_both_actions(call: &Call<'_>) -> Result<(), Rejection> {
-    let Some(grants) = &call.service.grants else { return Ok(()) };
+    let Some(grants) = call.grants else { return Ok(()) };
     let credential = call.request.credential.as_ref();
     let permits = |grant, action| {
         authorize(slice::from_ref(grant), credential, action, &call.mentions).is_ok()

@@ -57,6 +57,8 @@ impl ChainDraft {
             Change::Freeze { target, .. } => {
                 !self.freezes.is_empty() && !self.freezes.contains(target)
             }
+            // It would leave what the earlier links bring.
+            Change::Act(act) if act.amount.is_none() => false,
             _ => self.takes_payments(),
         };
         self.links.is_empty() || steps.iter().all(fits)

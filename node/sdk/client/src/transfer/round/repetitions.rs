@@ -16,14 +16,7 @@ impl Round<'_> {
             match RequestEnd::check(order.request().and_then(|request| request.write.end.as_ref()))
             {
                 Ok(()) => self.orders.push_back(order),
-                Err(ended) => {
-                    // One validator's word may be all that is known of an earlier transaction.
-                    let error = match order.sent.last() {
-                        Some(id) => ended.leaves_unknown(*id),
-                        None => ended,
-                    };
-                    self.answer(order, Err(error));
-                }
+                Err(ended) => self.give_up(order, ended),
             }
         }
         let is_asked = |order: &Order| !order.is_looked_up && may_be_committed(order).is_some();

@@ -165,7 +165,8 @@ impl Round<'_> {
         let client = self.client;
         let order = &link.order;
         let believes_conflict = order.losses < LOSSES_BELIEVED;
-        let may_choose_again = order.request().is_none_or(|request| request.may_choose_again());
+        let may_choose_again =
+            order.request().is_none_or(|request| request.may_choose_again(order.losses));
         // A ledger that was restored lacks the remembered change.
         let is_lost = |code: Option<&ErrorCode>| {
             believes_conflict

@@ -253,10 +253,11 @@ impl Round<'_> {
     }
 }
 
-/// Each signing gives another id, because a block may have refused an earlier one.
+/// With a name, each signing gives another id, because a block may have refused an earlier one.
 fn sign(mut prepared: Prepared, keys: &[&SigningKey], request: &Request) -> Result<Parsed> {
     RequestEnd::check(request.write.end.as_ref())?;
     let fresh = Vec::from_iter(keys.iter().map(|key| key.with_entropy(clock::random())));
-    prepared.try_sign(&Vec::from_iter(&fresh))?;
+    let fresh = Vec::from_iter(&fresh);
+    prepared.try_sign(if request.write.name.is_some() { &fresh } else { keys })?;
     parsed(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
 }
