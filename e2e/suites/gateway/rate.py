@@ -18,7 +18,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import workloads
-
 from gateways import BASE_PORT, Caller, Ledger, Process, Replica, configure, wait_until_ready
 
 SUPPLY = 1_000_000_000

@@ -33,6 +33,11 @@ actions = ["read", "transfer"]
 key = "till"
 accounts = ["fees"]
 actions = ["external"]
+
+[[grants]]
+key = "trader"
+accounts = ["buyers:"]
+actions = ["transfer", "external"]
 """
 
 
@@ -49,10 +54,12 @@ class Offers(unittest.TestCase):
         cls.folder, cls.url = scratch(stack), Ledger(stack, PORT, 1).urls
         cls.sellers = Caller(Replica(stack, configure(stack), PORT + 10, cls.url).port)
         cls.config = configure(stack, GRANTS)
-        keys = [json.loads(run("key", "api", "--name", name, "-o", "json").stdout) for name in ("admin", "till")]
+        keys = [
+            json.loads(run("key", "api", "--name", name, "-o", "json").stdout) for name in ("admin", "till", "trader")
+        ]
         cls.config.with_name("api-keys.toml").write_text("\n".join(key["line"] for key in keys))
         port = Replica(stack, cls.config, PORT + 12, cls.url).port
-        cls.buyers, cls.till = (Caller(port, key["key"]) for key in keys)
+        cls.buyers, cls.till, cls.trader = (Caller(port, key["key"]) for key in keys)
         cls.buyers.post("classes", {"name": "euro", "administrator": "bank", "decimals": 2})
         cls.euro = cls.buyers.create("bank", "100000", **{"class": "euro"})
 
@@ -127,6 +134,15 @@ class Offers(unittest.TestCase):
         repeated = self.sellers.post("offers", request, "deal")
         self.assertEqual(repeated, {"state": "committed", "items": again.json["items"][:1]})
         self.assertEqual(self.sellers.ask("POST", "offers", self.request(), "deal").problem[1], "IDEMPOTENCY_KEY_USED")
+
+    def test_an_offer_tells_no_balance_and_has_no_refund(self) -> None:
+        short = self.sellers.ask("POST", "offers", self.request(amount="5000"))
+        self.assertEqual(short.problem, (409, "INSUFFICIENT_FUNDS", "asks[0].amount"))
+        self.assertNotIn("100", short.json["detail"])
+        paid = self.sellers.post("transfers", {"asset": self.gold, "from": self.seller, "to": "agent", "amount": "2"})
+        refund = {"reverse": {"transaction_id": paid["transaction_id"], "by": "agent", "amount": "1"}}
+        answer = self.sellers.ask("POST", "offers", self.request() | {"writes": [refund]})
+        self.assertEqual(answer.problem, (409, "NOT_POSSIBLE", "writes"))
 
     def test_repeated_offers_are_one_deal(self) -> None:
         self.fund(self.buyer)
@@ -265,7 +281,8 @@ class Offers(unittest.TestCase):
         self.assertEqual(self.till.ask("POST", "offers", request).status, 403, "two grants do not add up")
         fees = self.buyers.get("accounts/fees")["address"]
         offer = self.sellers.post("offers", self.request(to=None, to_address=fees))["offer"]
-        self.assertEqual(self.countersign(offer, self.till).json["state"], "committed")
+        self.assertEqual(self.countersign(offer, self.till).problem, forbidden)
+        self.assertEqual(self.countersign(offer, self.trader).json["state"], "committed")
 
     def test_a_mistake_is_refused_with_its_field(self) -> None:
         too_much = self.request()

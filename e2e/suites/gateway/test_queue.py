@@ -6,11 +6,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 
-import workloads
 from waiting import until
-from workloads import cost_of, pay_each, transfer
 
+import workloads
 from gateways import BASE_PORT, Caller, Ledger, Replica, configure, request
+from workloads import cost_of, pay_each, transfer
 
 PORT = BASE_PORT
 
@@ -65,7 +65,9 @@ class Queue(unittest.TestCase):
         asset = self.merchant_with_receipts("ordered", 370, order, metadata_schema=schema)
         legs = [transfer(asset, payer, "tax", "180.00", metadata=order) for payer in ("merchant", "bank")]
         self.api.post("transfer-groups", {"transfers": legs})
-        self.api.post("holds", transfer(asset, "merchant", "tax", "180.00", metadata=order, until="2100-01-01T00:00:00Z"))
+        self.api.post(
+            "holds", transfer(asset, "merchant", "tax", "180.00", metadata=order, until="2100-01-01T00:00:00Z")
+        )
         self.assertEqual(self.api.balances(asset, "merchant", "tax"), ["10.00", "360.00"])
 
     def test_an_authority_takes_an_amount_that_lies_in_many_receipts(self):

@@ -3,8 +3,9 @@
 import unittest
 from contextlib import ExitStack
 
-from gateways import BASE_PORT, Answer, Caller, Json, Ledger, Replica, configure, request, run, wait_until_ready
 from waiting import until
+
+from gateways import BASE_PORT, Answer, Caller, Json, Ledger, Replica, configure, request, run, wait_until_ready
 
 
 class Base(unittest.TestCase):

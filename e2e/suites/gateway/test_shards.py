@@ -99,6 +99,33 @@ class Shards(unittest.TestCase):
             self.ledger.validators[1].start()
         wait_until_ready(self.ledger.ports[1] + 2)
 
+    def test_a_repeated_list_with_an_acceptance_stays_on_the_shard_of_its_record(self) -> None:
+        plots = {"name": "plot", "administrator": "office", "records": True, "unique": ["n"], "home": "shard-1"}
+        self.api.post("classes", plots)
+        record = self.api.post("records", {"class": "plot", "owner": "office", "data": {"n": 1}})["asset_id"]
+        self.api.post("classes", {"name": "plot", "administrator": "office", "version": 2, "custody": True})
+        until("the second shard has the class", lambda: self.class_version("plot", 1) == 2)
+        asset = self.create("office", 10, 1)
+        writes = [{"transfer": payment(asset, "office", "notary", 1)}]
+        writes.append({"accept_rules": {"id": record, "owner": "office"}})
+        for _ in range(2):
+            self.api.post("writes", {"atomic": True, "writes": writes}, "fee")
+        self.assertEqual(self.api.balances(asset, "notary"), ["1"])
+
+    def class_version(self, name: str, shard: int) -> Json:
+        return request(self.ledger.ports[shard], "GET", f"/api/v2/classes/{name}").json.get("version")
+
+    def test_a_refund_in_a_list_counts_on_the_shard_of_its_payment(self) -> None:
+        asset, other = self.create("buyer", 100, 0), self.create("seller", 5, 1)
+        self.api.post("transfers", payment(asset, "buyer", "seller", 50))
+        paid = self.api.post("transfers", payment(asset, "buyer", "seller", 50))["transaction_id"]
+        refund = {"transaction_id": paid, "by": "seller"}
+        self.api.post("reversals", refund | {"amount": "10"})
+        writes = [{"transfer": payment(other, "seller", "buyer", 1)}, {"reverse": refund | {"amount": "30"}}]
+        self.api.post("writes", {"atomic": True, "writes": writes})
+        self.api.post("reversals", refund)
+        self.assertEqual(self.api.balances(asset, "buyer"), ["50"])
+
     def test_a_payment_gathers_what_it_lacks_and_a_repetition_moves_nothing(self) -> None:
         asset = self.create("ann", 100, 1)
         self.move(asset, "ann", 70, 0)
