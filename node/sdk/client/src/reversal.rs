@@ -206,7 +206,11 @@ impl Client {
                 "it has several receivers: name the one that pays back"
             }));
         };
-        let nothing = || reversal.impossible(format_args!("{receiver} has received nothing in it"));
+        let nothing = || {
+            reversal.impossible(format_args!(
+                "{receiver} has received nothing in it; of a hold, name the capture"
+            ))
+        };
         let amount = *received.get(&receiver).ok_or_else(nothing)?;
         Ok(Debt { asset: payment.asset(), receiver, share: Share { amount, condition: payer } })
     }

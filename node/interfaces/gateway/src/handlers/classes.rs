@@ -110,9 +110,12 @@ fn in_declaration(call: &Call<'_>, rejection: Rejection) -> Rejection {
         None if rejection.0.code == ErrorCode::AuthoritySigner => {
             rejection.in_field(if call.body.has("cosigners") { "cosigners" } else { "cosigner" })
         }
-        None if field == "class" => {
-            rejection.in_field(if version(call) > 2 { "version" } else { "name" })
+        None if field == "class" && version(call) > 2 => {
+            let why =
+                format!("needs version {} of the class, and there is none", version(call) - 1);
+            Rejection::at("version", rejection.0.code, &why)
         }
+        None if field == "class" => rejection.in_field("name"),
         None => rejection,
     }
 }

@@ -42,8 +42,8 @@ const NAME_ERASURE: Schema = Schema { name: "NameErasure", fields: &[] };
 const SUM: Schema = Schema { name: "BalanceSum", fields: &[
     ASSET_ID,
     required("amount",   Amount, "What the accounts own, without holds and joint outputs"),
-    optional("held",     Amount, "What they have put into open holds"),
-    optional("incoming", Amount, "What open holds have for them"),
+    optional("held",     Amount, "What they have put into holds that have not ended"),
+    optional("incoming", Amount, "What such holds have for them, also past their `until`"),
 ]};
 
 #[rustfmt::skip]
@@ -66,7 +66,7 @@ const BALANCE: Schema = Schema { name: "Balance", fields: &[
     ASSET_ID,
     required("amount",   Amount,  "What the account owns alone, without holds"),
     optional("held",     Amount,  "What it has put into holds that have not ended. A payment can also use those past their `until`"),
-    optional("incoming", Amount,  "What open holds have for it"),
+    optional("incoming", Amount,  "What such holds have for it, also past their `until`"),
     optional("joint",    Amount,  "What it owns together with others"),
     optional("frozen",   Boolean, "True if the authority has frozen the asset or the account"),
     EXPIRED,
