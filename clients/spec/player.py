@@ -37,7 +37,10 @@ class Player:
     def play(self, steps: list[Step]) -> None:
         for number, step in enumerate(steps, 1):
             try:
-                (self.check if "check" in step else self.operate)(self.filled(step))
+                filled = self.filled(step)
+                filled.pop("clients", None)
+                if filled.pop("if", True) and not filled.pop("unless", False):
+                    (self.check if "check" in step else self.operate)(filled)
             except Exception as error:
                 raise AssertionError(f"step {number}, {step}: {error}") from error
 
@@ -87,6 +90,8 @@ class Player:
     def operate(self, step: Step) -> None:
         if step["do"] == "prune":
             return self.ledger.prune(self.key_file("filler"))
+        if step["do"] == "deliver":
+            return self.network.deliver()
         if step["do"] == "give_nested":
             return self.give_nested(step)
         if step["do"] == "demand_seal":

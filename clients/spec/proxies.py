@@ -13,6 +13,7 @@ FAULTS = (
     "lost_request",
     "lost_answer",
     "outage",
+    "held_request",
     "busy",
     "duplicate",
     "slow_answer",
@@ -37,6 +38,8 @@ class Network:
         # The bodies of all writes, and the height of the last commit.
         self.sent: list[bytes] = []
         self.height = 0
+        # The validator's port, the path and the body of the write that `held_request` has struck.
+        self.held: tuple[int, str, bytes] | None = None
         for port, target in zip(self.ports, targets):
             handler = type("Handler", (Proxy,), {"network": self, "target": target})
             threading.Thread(target=Server(("127.0.0.1", port), handler).serve_forever, daemon=True).start()
@@ -53,9 +56,17 @@ class Network:
             self.has_struck |= self.writes_left == 0
             return self.fault if self.writes_left == 0 else None
 
+    def deliver(self) -> None:
+        """The write that was held arrives now, and the ledger decides it."""
+        assert self.held, "no write is held"
+        (target, path, body), self.held = self.held, None
+        with closing(http.client.HTTPConnection("127.0.0.1", target)) as connection:
+            connection.request("POST", path, body, {"Content-Type": "application/json"})
+            connection.getresponse().read()
+
     def is_down(self, target: int) -> bool:
         match self.fault:
-            case "outage":
+            case "outage" | "held_request":
                 return self.has_struck
             case "first_down":
                 return target == self.targets[0]
@@ -87,7 +98,9 @@ class Proxy(BaseHTTPRequestHandler):
         is_down = network.is_down(self.target)
         fault = network.fault_of_write(body.startswith(b"[")) if is_write else None
         is_liar = network.fault in ("hidden_demand", "only_liar") and self.target == network.targets[0]
-        if is_down or fault == "lost_request":
+        if fault == "held_request":
+            network.held = self.target, self.path, body
+        if is_down or fault in ("lost_request", "held_request"):
             self.close_connection = True
         elif fault and network.kill:
             # The transactions are pending at the moment of the kill.

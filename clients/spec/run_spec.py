@@ -33,6 +33,8 @@ def scenarios(options: argparse.Namespace) -> dict[str, Step]:
     assert all(set(it.get("on", KINDS)) <= KINDS.keys() for it in found.values()), "an unknown ledger"
     for name, scenario in found.items():
         prunes = any(step.get("do") == "prune" for step in scenario["steps"])
+        named = {client for part in (scenario, *scenario["steps"]) for client in part.get("clients", ())}
+        assert named <= set(CLIENTS), f"{name} names an unknown client"
         assert scenario.get("alone") or not prunes, f"{name} prunes what other scenarios need: set alone = true"
     for seed in options.seeds:
         found[f"random-{seed}"] = {"steps": Model(seed).scenario()}
@@ -67,7 +69,8 @@ class Runner:
         outcomes = Counter[str]()
         for name, scenario in chosen.items():
             is_excused = self.client in exceptions().get(name, "").lower()
-            steps = scenario["steps"]
+            is_excused |= self.client not in scenario.get("clients", CLIENTS)
+            steps = [step for step in scenario["steps"] if self.client in step.get("clients", CLIENTS)]
             is_excused |= self.client == "gateway" and not all(map(is_covered, steps))
             is_elsewhere = self.ledger.kind not in scenario.get("on", USUAL_KINDS)
             if is_excused or is_elsewhere or scenario.get("alone", False) != alone:

@@ -41,6 +41,7 @@ class Gateway:
 
     def admit(self, steps: list[Step]) -> None:
         """Makes sure that it runs, and has the signers of these steps."""
+        steps = steps + [write for step in steps for write in step.get("steps", ())]
         accounts = self.accounts | {account(it): key_file(it) for it in steps if "by" in it}
         further = [step[role] for step in steps for role in ("cosigner", "issuer") if role in step]
         accounts |= {account({"by": file}): file for file in further}
@@ -86,11 +87,15 @@ class Gateway:
             response = connection.getresponse()
             answer: Step = json.load(response)
         if response.status != 200:
-            raise ProblemError(f"{answer['code']} {answer['detail']}")
+            raise ProblemError(words(answer))
         return answer
 
     def post(self, path: str, step: Step, body: Step) -> Step:
         return self.call("POST", f"/v1/{path}", body, {"Idempotency-Key": step.get("key")})
+
+
+def words(problem: Step) -> str:
+    return f"{problem['code']} {problem['detail']}"
 
 
 def account(step: Step) -> str:
@@ -150,6 +155,30 @@ def transfer(gateway: Gateway, step: Step) -> Step:
     if len(to) == 1:
         return gateway.post("transfers", step, payment | to[0])
     return dict(gateway.post("transfer-groups", step, {"transfers": [payment | it for it in to]})["items"][0])
+
+
+def listed_transfer(step: Step) -> Step:
+    """One transfer of a group or a list."""
+    [recipient] = recipients(step)
+    return {"asset": step["asset"], "from": account(step)} | recipient | notes(step)
+
+
+def group(gateway: Gateway, step: Step) -> Step:
+    done = gateway.post("transfer-groups", step, {"transfers": [listed_transfer(member) for member in step["steps"]]})
+    return {"ids": [member["transaction_id"] for member in done["items"]]}
+
+
+def write_list(gateway: Gateway, step: Step) -> Step:
+    writes = [{"transfer": listed_transfer(write), "idempotency_key": write.get("key")} for write in step["steps"]]
+    items = gateway.post("writes", step, {"atomic": step["atomic"], "writes": writes})["items"]
+    if step["atomic"]:
+        return {"ids": [item["result"]["transaction_id"] for item in items]}
+    return {"results": [ids(it["result"]) if "result" in it else {"error": words(it["problem"])} for it in items]}
+
+
+def close(gateway: Gateway, step: Step) -> Step:
+    answer = gateway.call("POST", f"/v1/accounts/{account(step)}/closed-keys", {"key": step["key"]})
+    return {"closed": answer["closed"], "id": None if answer["closed"] else answer["transactions"][0]["transaction_id"]}
 
 
 def split(gateway: Gateway, step: Step) -> Step:
@@ -273,6 +302,12 @@ def perform(gateway: Gateway, step: Step) -> Step:
             return ids(create(gateway, step))
         case "transfer":
             return ids(transfer(gateway, step))
+        case "group":
+            return group(gateway, step)
+        case "list":
+            return write_list(gateway, step)
+        case "close":
+            return close(gateway, step)
         case "split":
             return split(gateway, step)
         case "offer":
