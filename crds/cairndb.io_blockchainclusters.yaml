@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 5a69151d75b5b4e0d92671c658902296
+    cairndb.io/schema-hash: 07fd0c0f57bb3cc6041dbc261c542919
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -1139,6 +1139,11 @@ spec:
                     maxLength: 512
                     minLength: 1
                     type: string
+                  keepNames:
+                    description: >-
+                      Whether the ledger keeps the names of accounts, encrypted, so that the gateway
+                      can list them. An image without this setting ignores it. True by default.
+                    type: boolean
                   keysSecretName:
                     description: >-
                       Your Secret with the file api-keys.toml, which lists the callers' API keys.
