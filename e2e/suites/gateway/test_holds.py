@@ -242,7 +242,7 @@ class Pruned(Case):
         self.prune()
         again = [self.refund(whole).json, self.refund(in_parts, "part", amount="4").json]
         for before, after in zip(first, again, strict=True):
-            self.assertEqual(before | after, before)
+            self.assertEqual(before | after, before | {"pruned": True})
             self.assertLessEqual({"transaction_id", "height"}, after.keys())
         for more in ({}, {"amount": "1"}):
             self.assertEqual(self.refund(in_parts, **more).problem, (410, "PRUNED", "transaction_id"))

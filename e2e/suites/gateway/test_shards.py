@@ -1,6 +1,7 @@
 """A gateway for several shards, and balances from a validator that prunes."""
 
 import signal
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -111,6 +112,17 @@ class Shards(unittest.TestCase):
         for _ in range(2):
             self.api.post("writes", {"atomic": True, "writes": writes}, "fee")
         self.assertEqual(self.api.balances(asset, "notary"), ["1"])
+
+    def test_known_accounts_pay_on_their_shard_while_the_first_one_hangs(self) -> None:
+        asset = self.create("island", 1000, 1)
+        self.api.post("transfers", payment(asset, "island", "ferry", 1))
+        first = self.ledger.validators[0].child
+        first.send_signal(signal.SIGSTOP)
+        self.addCleanup(first.send_signal, signal.SIGCONT)
+        # By then the gateway has asked the first shard whether a name was erased.
+        for _ in range(8):
+            time.sleep(1)
+            self.api.post("transfers", payment(asset, "island", "ferry", 1))
 
     def class_version(self, name: str, shard: int) -> Json:
         return request(self.ledger.ports[shard], "GET", f"/api/v2/classes/{name}").json.get("version")

@@ -1,7 +1,13 @@
 //! Keeps the names of accounts on the ledger, and finds the name of an address. It remembers which names are kept, so
 //! that a write between known names needs no request.
 
-use std::{collections::HashMap, fmt, sync::Arc, thread, time::Duration};
+use std::{
+    collections::HashMap,
+    fmt,
+    sync::{Arc, mpsc},
+    thread,
+    time::Duration,
+};
 
 use cairn_base::clock::Stopwatch;
 use cairn_client::{
@@ -24,13 +30,16 @@ const REMEMBERED_MAX: usize = 100_000;
 /// A replica asks so often whether a name was erased. An erasure is answered after this time, when all replicas know it.
 const ERASURES_CHECKED_EVERY: Duration = Duration::from_secs(5);
 
+/// Calls wait so long for that answer, because a payment on another shard does not need the first one.
+const CHECK_WITHIN: Duration = Duration::from_secs(2);
+
 /// A restore can drop entries, pruning can hide an erasure, and the members can change the policy or close the class.
 const REMEMBERED_FOR: Duration = Duration::from_secs(3600);
 
 pub(crate) struct Directory {
     keeps_names: bool,
-    entries: directory::Directory,
-    memory: Mutex<Option<CheckedMemory>>,
+    entries: Arc<directory::Directory>,
+    memory: Mutex<CheckedMemory>,
 }
 
 /// What was read from the ledger since the last erasure of a name.
@@ -46,15 +55,26 @@ struct Class(Option<String>);
 
 struct CheckedMemory {
     memory: Arc<Memory>,
-    erasure_mark: Option<TransactionId>,
+    erasure_mark: ErasureMark,
     /// The time since the mark was asked for.
-    checked: Stopwatch,
+    checked: Option<Stopwatch>,
+    /// The answer to that request, if it is overdue.
+    awaited: Option<mpsc::Receiver<ErasureMark>>,
 }
+
+/// See [`directory::Directory::erasure_mark`].
+type ErasureMark = Option<TransactionId>;
 
 impl Directory {
     pub(crate) fn new(settings: &DirectorySettings) -> Self {
-        let entries = directory::Directory::new(&settings.secret);
-        Self { keeps_names: settings.keeps_names, entries, memory: Mutex::new(None) }
+        let entries = Arc::new(directory::Directory::new(&settings.secret));
+        let memory = CheckedMemory {
+            memory: Memory::empty(),
+            erasure_mark: None,
+            checked: None,
+            awaited: None,
+        };
+        Self { keeps_names: settings.keeps_names, entries, memory: Mutex::new(memory) }
     }
 
     /// Commits those of these names which the ledger lacks. A write waits for that, so no shares go to a name that is lost.
@@ -225,24 +245,42 @@ impl Directory {
         Ok(memory.class.lock().insert(class).clone())
     }
 
-    /// The memory, which has no name whose erasure was answered before this call.
+    /// The memory, which has no name whose erasure was answered before this call, unless the first shard does not answer.
     fn memory(&self, client: &Client) -> Arc<Memory> {
         let waited = Stopwatch::start();
         let mut last = self.memory.lock();
-        if let Some(last) = &*last
-            && last.checked.elapsed() < ERASURES_CHECKED_EVERY + waited.elapsed()
-        {
-            return Arc::clone(&last.memory);
+        last.receive_mark(Duration::ZERO);
+        let is_recent =
+            |checked: Stopwatch| checked.elapsed() < ERASURES_CHECKED_EVERY + waited.elapsed();
+        if last.awaited.is_none() && !last.checked.is_some_and(is_recent) {
+            let (reply, answer) = mpsc::channel();
+            let (entries, client) = (Arc::clone(&self.entries), client.clone());
+            thread::spawn(move || {
+                entries.erasure_mark(&client).map(|mark| reply.send(mark).is_ok())
+            });
+            last.checked = Some(Stopwatch::start());
+            last.awaited = Some(answer);
+            last.receive_mark(CHECK_WITHIN);
         }
-        let checked = Stopwatch::start();
-        // After an error everything is forgotten, and the lookups of the callers decide whether it matters.
-        let mark = self.entries.erasure_mark(client).ok();
-        let valid = last.take().filter(|last| {
-            Some(last.erasure_mark) == mark && last.memory.age.elapsed() < REMEMBERED_FOR
-        });
-        let memory = valid.map_or_else(Memory::empty, |last| last.memory);
-        let erasure_mark = mark.flatten();
-        Arc::clone(&last.insert(CheckedMemory { memory, erasure_mark, checked }).memory)
+        Arc::clone(&last.memory)
+    }
+}
+
+impl CheckedMemory {
+    /// Forgets everything if the awaited mark is another one.
+    fn receive_mark(&mut self, within: Duration) {
+        let Some(awaited) = &self.awaited else { return };
+        match awaited.recv_timeout(within) {
+            Ok(mark)
+                if mark != self.erasure_mark || self.memory.age.elapsed() >= REMEMBERED_FOR =>
+            {
+                self.memory = Memory::empty();
+                self.erasure_mark = mark;
+            }
+            Err(mpsc::RecvTimeoutError::Timeout) => return,
+            Ok(_) | Err(mpsc::RecvTimeoutError::Disconnected) => {}
+        }
+        self.awaited = None;
     }
 }
 

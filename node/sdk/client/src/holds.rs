@@ -8,7 +8,7 @@ use serde::Deserialize;
 pub use crate::escrow::escrows_in;
 use crate::{
     Client, Condition, Error, Escrowed, Fault, Height, OutputReference, Parsed, PublicKey, Query,
-    Result, Seals, TransactionId, api::Output, writes::Change,
+    Result, Seals, TermsError, TransactionId, api::Output, writes::Change,
 };
 
 /// How an escrow has ended.
@@ -50,7 +50,11 @@ impl Client {
         }
         let OutputReference { transaction, index } = escrow.output;
         let path = format!("/api/v2/outputs/{transaction}/{index}/spender");
-        let answer = self.read(&path, Query::new(), Height(0))?.success()?;
+        let answer = self.read(&path, Query::new(), Height(0))?;
+        if answer.status == 404 {
+            return Err(TermsError::OldValidator("what became of a hold").into());
+        }
+        let answer = answer.success()?;
         let Some(id) = answer.json::<Spender>()?.spent_by else { return Ok(None) };
         let ending = Ending::of(escrow, &self.transaction(&id)?);
         Ok(Some((id, ending.ok_or_else(|| answer.invalid(Fault::InvalidOutput))?)))
@@ -112,6 +116,8 @@ impl Client {
         if listed.is_empty() {
             return Ok(Vec::new());
         }
+        // The remembered status may be a minute old, and the clock may be behind.
+        self.status()?;
         let now_ms = self.ledger_time_ms()?;
         listed.retain(|escrow| escrow.until <= now_ms);
         let expired = self.confirmed_escrows(listed)?;

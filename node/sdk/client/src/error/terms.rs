@@ -54,6 +54,9 @@ pub enum TermsError {
     /// The authority cannot take shares as it was asked to, for this reason.
     #[error("{0}; nothing was sent")]
     NotTakeable(String),
+    /// The validator lacks the route for this question.
+    #[error("this validator cannot tell {0}: upgrade it")]
+    OldValidator(&'static str),
     /// This transaction cannot be paid back, for this reason.
     #[error("{0} cannot be reversed: {1}; nothing was sent")]
     NotReversible(TransactionId, String),

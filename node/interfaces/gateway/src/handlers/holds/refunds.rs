@@ -156,7 +156,8 @@ impl<'a> Payment<'a> {
         match self.shard.transaction(&transfer.id) {
             Ok(made) => Ok(Reply::written(sent(call.ledger.id_at_home(&made.asset())?))),
             Err(error) if error.is_pruned() => {
-                let sent = sent(transfer.id);
+                let mut sent = sent(transfer.id);
+                sent.index = None;
                 Ok(Reply { sent: vec![sent], ..Reply::of(Object::default().committed(&sent)) })
             }
             Err(error) => Err(error.into()),
