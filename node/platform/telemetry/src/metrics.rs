@@ -284,11 +284,11 @@ cairn_metrics::metrics! {
     gateway_writes: Counters = counters(
         "cairn_gateway_writes_total", "requests",
         &[
-            ("action", Values::UpTo(10, "action of the route, as `transfer`")),
-            ("outcome", Values::Of(&["committed", "repeated", "refused", "unknown", "failed"])),
+            ("action", Values::UpTo(12, "action of the route, as `transfer`")),
+            ("outcome", Values::Of(&["committed", "repeated", "offered", "refused", "unknown", "failed"])),
         ]
     );
-    /// 1 while a gateway reaches a validator that has every decided block, else 0.
+    /// 1 while a gateway reaches a validator of each shard that has every decided block, else 0.
     gateway_ledger_up: Gauges = gauges("cairn_gateway_ledger_up", "boolean", &[]);
 
     // The mesh

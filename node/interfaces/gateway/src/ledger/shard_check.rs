@@ -39,7 +39,7 @@ impl ShardCheck {
                 && client.confirmed_link(&it.link.name).is_ok_and(|link| link.shard)
         });
         if is_shard && !self.is_shard.swap(true, Release) {
-            tracing::error!(target: LOG_TARGET, "{NEEDS_LIST}");
+            tracing::error!(target: LOG_TARGET, "the ledger is a shard, and the gateway needs --shards");
         }
         self.has_asked.store(true, Release);
         Ok(())
