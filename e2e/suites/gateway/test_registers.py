@@ -169,6 +169,11 @@ class Registers(Base):
         self.assertEqual([self.api.get(f"records/seat%2F{it}")["id"] for it in "12"], [two, one])
         self.assertEqual(change(2).json["items"][0]["result"], first.json["items"][0]["result"])
 
+    def test_a_later_version_keeps_the_readers_that_a_seal_leaves_out(self) -> None:
+        self.declared("secret", sealed=[{"field": "data.price", "readers": ["auditor"]}])
+        self.declared("secret", version=2, description="later", sealed=[{"field": "data.price"}])
+        self.assertEqual(self.api.get("classes/secret")["sealed"][0].get("readers"), ["auditor"])
+
     def test_an_acceptance_is_made_once_for_its_key(self) -> None:
         self.declared("plot", records=True)
         path, body = f"records/{self.record('plot', n=1)}/accept", {"owner": "office"}

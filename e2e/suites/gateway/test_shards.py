@@ -1,5 +1,6 @@
 """A gateway for several shards, and balances from a validator that prunes."""
 
+import json
 import signal
 import time
 import unittest
@@ -123,6 +124,15 @@ class Shards(unittest.TestCase):
         for _ in range(8):
             time.sleep(1)
             self.api.post("transfers", payment(asset, "island", "ferry", 1))
+
+    def test_a_replica_whose_list_lacks_a_shard_closes_no_key(self) -> None:
+        self.api.post("transfers", payment(self.create("debtor", 5, 1), "debtor", "creditor", 1), "debt")
+        listed = json.loads(self.ledger.list.read_text())
+        partial = self.config.with_name("partial.json")
+        partial.write_text(json.dumps({"shards": listed["shards"][:1]}))
+        replica = ShardedReplica(self.enterContext(ExitStack()), self.config, BASE_PORT + 26, partial)
+        answer = Caller(replica.port).ask("POST", "accounts/debtor/closed-keys", {"key": "debt"})
+        self.assertEqual(answer.problem[:2], (409, "NOT_POSSIBLE"))
 
     def class_version(self, name: str, shard: int) -> Json:
         return request(self.ledger.ports[shard], "GET", f"/api/v2/classes/{name}").json.get("version")

@@ -255,8 +255,11 @@ impl Directory {
         if last.awaited.is_none() && !last.checked.is_some_and(is_recent) {
             let (reply, answer) = mpsc::channel();
             let (entries, client) = (Arc::clone(&self.entries), client.clone());
-            thread::spawn(move || {
-                entries.erasure_mark(&client).map(|mark| reply.send(mark).is_ok())
+            thread::spawn(move || match entries.erasure_mark(&client) {
+                Ok(mark) => reply.send(mark).unwrap_or(()),
+                Err(error) => {
+                    tracing::warn!(target: LOG_TARGET, %error, "it is unknown whether a name was erased")
+                }
             });
             last.checked = Some(Stopwatch::start());
             last.awaited = Some(answer);

@@ -58,6 +58,10 @@ pub fn close_key(shards: &[Client], name: &NamedRequest, payer: &SigningKey) -> 
             (Ok(None), Ok(())) => return Err(unconfirmed()),
         }
     }
+    // A shard that the list lacks may have the write.
+    if let Some(listed) = shards.first().and_then(Client::shards) {
+        listed.each(|_| Ok(()))?;
+    }
     Ok(FinalKey::Closed)
 }
 

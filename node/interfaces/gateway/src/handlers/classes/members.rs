@@ -202,7 +202,15 @@ fn change_seals(call: &Call<'_>, class: &mut ClassDefinition) -> Result<(), Reje
         }
     }
     for seal in call.body.objects("sealed") {
-        let sealed = class.seal(seal.required("field")?, &call.parties(&seal, READERS));
+        let field = seal.required("field")?;
+        let readers = call.parties(&seal, READERS);
+        let mut unsealed = class.clone();
+        unsealed.unseal(field);
+        // Readers that are left out stay.
+        if readers.is_empty() && unsealed.sealed.len() < class.sealed.len() {
+            continue;
+        }
+        let sealed = class.seal(field, &readers);
         sealed.map_err(|error| Rejection::from(error).in_field(&seal.path("field")))?;
     }
     Ok(())

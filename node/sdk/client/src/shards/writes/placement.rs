@@ -181,10 +181,10 @@ impl<'a> Placer<'a> {
     }
 }
 
-/// For each request, whether a shard has committed this very request.
+/// For each request, whether a shard has committed this very request, or closed its key.
 pub(super) fn are_committed(shard: &Client, requests: &[&WriteRequest]) -> Result<Vec<bool>> {
     let is_committed = |earlier: Result<Option<_>>| match earlier {
-        Err(error) if is_taken(&error) => Ok(false),
+        Err(error) if is_taken(&error) => Ok(error.is_closed_key()),
         found => found.map(|sent| sent.is_some()),
     };
     shard.repetitions(requests, shard.current_height()?)?.into_iter().map(is_committed).collect()
