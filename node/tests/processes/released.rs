@@ -310,8 +310,8 @@ fn protocol_5_opens_whole_and_gives_its_answers() {
         let now = read(path);
         assert!(covers(&now, then), "{path}: {now} was {then}");
     }
-    shell.says(&words("verify receipt receipt-6.json --digest digest.txt --trust trust.json"));
-    shell.says(&words("verify digest digest-early.txt --trust trust.json"));
+    shell.says(&words("verify receipt receipt-6.json --digest digest.txt --trust genesis.json"));
+    shell.says(&words("verify digest digest-early.txt --trust genesis.json"));
     federation.each_commits();
     federation.nothing_alarming();
 }
