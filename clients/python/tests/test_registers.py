@@ -466,18 +466,19 @@ def test_a_transaction_with_a_missing_await_commits_nothing(client: Client, url:
 def test_the_receiver_and_the_authority_reverse_once_at_the_same_moment(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    look = reversals._earlier
+    look = reversals._repaid
 
-    def too_early(*_: object) -> Flow[None]:
-        monkeypatch.setattr(reversals, "_earlier", look)
+    def too_early(*_: object) -> Flow[reversals._Repaid]:
+        monkeypatch.setattr(reversals, "_repaid", look)
         yield from ()
+        return reversals._Repaid(left=30)
 
     money = euros(client, 100)
     client.transfer(Transfer(money, to={bob.public: 60}), alice)
     for faster, slower in ((bob, judge), (judge, bob)):
         payment = client.transfer(Transfer(money, to={bob.public: 30}), alice).id
         first = client.reverse(payment, faster)
-        monkeypatch.setattr(reversals, "_earlier", too_early)
+        monkeypatch.setattr(reversals, "_repaid", too_early)
         assert client.reverse(payment, slower).id == first.id
         assert client.balance(alice.public, money) == 40
 
