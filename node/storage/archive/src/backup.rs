@@ -26,6 +26,7 @@ mod manifest;
 mod manifest_file;
 mod merge;
 mod notice;
+mod pages;
 mod place;
 mod reader;
 mod rebuild;

@@ -115,6 +115,11 @@ impl Error {
         }
     }
 
+    /// Whether a place has refused a read, or has not answered. The file may be intact.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        matches!(self, Self::File { fault, .. } if matches!(**fault, FileFault::Unreadable(_)))
+    }
+
     /// The damage that this error proves; any other error is passed on.
     pub(crate) fn into_damage(self) -> Result<Damage, Self> {
         if let Self::Damaged { damage, .. } = self { Ok(*damage) } else { Err(self) }
@@ -281,6 +286,10 @@ pub enum ManifestDefect {
     Gap(u64),
     #[error("{0:?} is no file of blocks")]
     FileName(String),
+    #[error("{0:?} is no hash of a page")]
+    PageName(String),
+    #[error("its page {file} {defect}")]
+    Page { file: String, defect: Defect },
     #[error("it says height {stated}, and its files end at {end}")]
     Height { stated: u64, end: u64 },
     #[error("it names another chain than {GENESIS}")]

@@ -57,6 +57,12 @@ pub(super) fn print_notice(place: &Place, notice: Notice<'_>) {
         Notice::NotMerged(error) => {
             note!("warning: a later backup merges and indexes the files: {}", sentence(error));
         }
+        Notice::FileSkipped(error) => {
+            note!(
+                "warning: the backup goes on, but a restore may need this file: {}",
+                sentence(error)
+            );
+        }
         Notice::OtherBranchKept(name) => {
             note!("{place}/{name} is of another branch, and each backup reads it: move it away");
         }

@@ -10,6 +10,8 @@ use super::{
     list::list,
     live::LiveManifest,
     manifest::{BLOCKS, GENESIS, MANIFEST, Manifest},
+    manifest_file::StoredManifest,
+    pages::{PAGES, Page},
     place::{Place, Stamp},
     reader::{summary, unpack},
 };
@@ -28,6 +30,7 @@ pub struct Inspection {
 struct Seen {
     /// The content of the manifest's file.
     text: Vec<u8>,
+    pages: Vec<Page>,
     manifest: Arc<Manifest>,
     stamps: Option<Vec<Stamp>>,
     listed: Stopwatch,
@@ -37,8 +40,11 @@ impl Inspection {
     /// The manifest, as [`list`] returns it.
     pub fn list(&mut self, place: &Place) -> Result<Arc<Manifest>, Error> {
         // The stamps come first, so that a change meanwhile shows the next time.
-        let stamps: Option<Vec<_>> =
+        let mut stamps: Option<Vec<_>> =
             [MANIFEST, GENESIS, BLOCKS].into_iter().map(|it| place.stamp(it)).collect();
+        if let Some(stamps) = &mut stamps {
+            stamps.extend(place.stamp(PAGES));
+        }
         let is_current = |it: &&Seen| {
             stamps.is_some() && it.stamps == stamps && it.listed.elapsed() < LIST_EVERY
         };
@@ -47,18 +53,25 @@ impl Inspection {
         }
         let last = self.last.take();
         let listed = Stopwatch::start();
-        let Some(text) = place.get(MANIFEST)?.map(|it| it.content) else {
+        let found = place.get(MANIFEST)?;
+        let is_unchanged = |last: &Seen| {
+            found.as_ref().is_some_and(|found| found.content == last.text)
+                && last.pages.iter().all(|page| page.is_intact(place))
+        };
+        let now = if let Some(last) = last.filter(is_unchanged) {
+            Seen { stamps, listed, ..last }
+        } else if let Some(stored) = StoredManifest::load(place, found)? {
+            let StoredManifest { manifest, pages, version } = stored;
+            Seen { text: version.content, pages, manifest: Arc::new(manifest), stamps, listed }
+        } else {
             return Ok(Arc::new(list(place)?.manifest));
         };
-        let manifest = match last.filter(|it| it.text == text) {
-            Some(last) => last.manifest,
-            None => Arc::new(Manifest::parse(&text, place)?),
-        };
+        let manifest = Arc::clone(&now.manifest);
         let seen = mark_visible(place, &mut Manifest::clone(&manifest))?;
         if seen.iter().any(|it| !manifest.damaged.contains(&it.file)) {
             return Ok(Arc::new(list(place)?.manifest));
         }
-        self.last = Some(Seen { text, manifest: Arc::clone(&manifest), stamps, listed });
+        self.last = Some(now);
         Ok(manifest)
     }
 }

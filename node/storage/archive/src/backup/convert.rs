@@ -30,7 +30,7 @@ impl Writer<'_, '_> {
                 }
                 examined += 1;
                 self.check_interrupt()?;
-                if !self.lists_parts(&file)? {
+                if self.unless_unreadable(self.lists_parts(&file))? == Some(false) {
                     self.write_in_parts(&file)?;
                 }
             }
@@ -45,7 +45,9 @@ impl Writer<'_, '_> {
     }
 
     fn write_in_parts(&mut self, file: &BlocksFile) -> Result<(), Error> {
-        let records = content(self.place, file)?;
+        let Some(records) = self.unless_unreadable(content(self.place, file))? else {
+            return Ok(());
+        };
         self.replace_files(self.manifest.clone(), std::slice::from_ref(file), &records)
     }
 }

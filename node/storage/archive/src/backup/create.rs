@@ -26,13 +26,15 @@ const LATE_REPAIRS_MAX: usize = 2;
 /// The sizes that shape a backup. Tests use small ones.
 #[derive(Clone, Copy)]
 pub(super) struct Sizes {
+    /// A new file ends once its records have this size.
+    pub(super) new_bytes: usize,
     /// Files are merged up to this compressed size. An erasure writes a whole file again.
     pub(super) full_bytes: u64,
     /// The entries in a file of the index.
     pub(super) index_entries: u64,
 }
 
-const SIZES: Sizes = Sizes { full_bytes: 4 << 20, index_entries: 8192 };
+const SIZES: Sizes = Sizes { new_bytes: FILE_BYTES, full_bytes: 4 << 20, index_entries: 8192 };
 
 /// Adds the blocks that the validator had when it was chosen. Writes files again that are damaged, have erased data, are
 /// small or have no parts. Each file is read back and checked. After a stop the same call continues.
@@ -59,6 +61,7 @@ pub(super) fn create_with(
         };
         manifest.check_chain(&upstream.genesis, place)?;
         manifest.add_checksum();
+        file.may_begin_pages = true;
         Writer { place, upstream, monitor, sizes, file, manifest }.run()
     })
 }
@@ -142,6 +145,7 @@ impl Writer<'_, '_> {
             repairs += 1;
         }
         self.remove_given_up()?;
+        self.file.restore_pages()?;
         Ok(self.manifest)
     }
 
@@ -171,9 +175,19 @@ impl Writer<'_, '_> {
         self.erase()?;
         self.give_up_leftovers()?;
         // These steps only save later work, and a full disk gets room once the merged files are removed.
-        match self.merge().and_then(|()| self.index_merged()).and_then(|()| self.convert()) {
-            Err(error) if error.is_unwritable() => self.place.notify(Notice::NotMerged(&error)),
-            done => done?,
+        for step in [Self::merge, Self::index_merged, Self::convert] {
+            let Err(error) = step(self) else { continue };
+            let can_wait = match &error {
+                Error::Damaged { damage, .. } => !self.manifest.lists(&damage.file),
+                _ => error.is_unwritable() || error.is_unreadable(),
+            };
+            if !can_wait {
+                return Err(error);
+            }
+            self.place.notify(Notice::NotMerged(&error));
+            if error.is_unwritable() {
+                break;
+            }
         }
         Ok(())
     }
@@ -224,7 +238,7 @@ impl Writer<'_, '_> {
         while chain.height() < end {
             self.check_interrupt()?;
             let mut new = CheckedBlocks { records: Vec::new(), after: chain.clone() };
-            while new.after.height() < end && new.records.len() < FILE_BYTES {
+            while new.after.height() < end && new.records.len() < self.sizes.new_bytes {
                 // A response that reaches the validator's last block has the erasures of all its marks.
                 let last = if end > self.upstream.height { u64::MAX } else { end };
                 new.extend(self.upstream.next_blocks(&new.after, last, unlisted)?);

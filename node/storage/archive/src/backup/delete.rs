@@ -9,6 +9,7 @@ use super::{
     id_index,
     manifest::{BLOCKS, BlocksFile, DELETED, GENESIS, MANIFEST, Manifest},
     manifest_file::ManifestFile,
+    pages,
     place::Place,
     reader::{content, keep_blocks},
     replace::write_file,
@@ -59,6 +60,7 @@ pub fn delete(place: &Place, above: Option<u64>, chain: Option<&str>) -> Result<
     if now.manifest().is_some_and(|now| now.height > 0 || now.chain_id != after.chain_id) {
         return Err(place.fail_whole(BackupFault::BegunAgain));
     }
+    pages::unused(place, &[])?.iter().try_for_each(|name| place.remove(name))?;
     [DELETED, GENESIS, MANIFEST].into_iter().try_for_each(|name| place.remove(name))?;
     // A deleted backup proves nothing, and needs no repair.
     (before.certified, before.verified) = (0, 0);

@@ -149,18 +149,23 @@ impl Writer<'_, '_> {
     }
 
     /// Indexes merged files, so that the first erasure need not read them all. After it, [`Self::erase`] indexes.
+    ///
+    /// The index ends before a file that cannot be read, where the next run tries again.
     pub(super) fn index_merged(&mut self) -> Result<(), Error> {
         let index = self.manifest.index();
         if self.manifest.erased_to.is_some() || index.height >= self.manifest.merged_to {
             return Ok(());
         }
-        let files = self.manifest.files_after(index.height).iter().take(INDEXED_FILES_MAX);
+        let indexed = index.height;
+        let files = self.manifest.files_after(indexed).iter().take(INDEXED_FILES_MAX);
         let mut extended = IndexWriter::new(self.place, index, self.sizes.index_entries);
         for file in files.filter(|it| it.last <= self.manifest.merged_to) {
             self.check_interrupt()?;
-            extended.add(&self.blocks_of(file)?, &HashSet::new())?;
+            let Some(blocks) = self.unless_unreadable(self.blocks_of(file))? else { break };
+            extended.add(&blocks, &HashSet::new())?;
         }
-        self.save_index(extended.finish()?)
+        let extended = extended.finish()?;
+        if extended.height == indexed { Ok(()) } else { self.save_index(extended) }
     }
 
     /// Adds the indexed erasures that name a transaction of new blocks, or that their marks name. An erasure also

@@ -40,7 +40,11 @@ impl Writer<'_, '_> {
             }
             self.check_interrupt()?;
             let leftover = match BlocksFile::named(&name, bytes) {
-                Some(file) => self.examine(&file)?,
+                Some(file) if self.manifest.erased_to.is_some() => self.examine(&file)?,
+                // Without an erasure, the file only wastes space.
+                Some(file) => {
+                    self.unless_unreadable(self.examine(&file))?.unwrap_or(Leftover::Kept)
+                }
                 None if name.ends_with(".part") => self.unreadable(),
                 None => Leftover::Kept,
             };

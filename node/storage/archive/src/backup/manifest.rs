@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use super::{id_index::IdIndex, place::Place, reader::summary};
+use super::{id_index::IdIndex, pages::Page, place::Place, reader::summary};
 use crate::{
     Error,
     error::{BackupFault, Damage, Defect, FileFault, ManifestDefect},
@@ -29,9 +29,10 @@ pub(super) const BLOCKS: &str = "blocks";
 /// Files that are to be removed, each with its version in a bucket.
 pub(super) type GivenUp = BTreeMap<String, Option<String>>;
 
-/// The content of `manifest.json`.
+/// The content of `manifest.json` and of its pages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
+    /// The format that it has without pages.
     format: u32,
     /// The name in the genesis.
     pub federation: String,
@@ -63,7 +64,7 @@ pub struct Manifest {
     /// The files that were found damaged, and neither verified nor written since.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub damaged: BTreeSet<String>,
-    /// Up to this block every mark was checked, and every erasure was applied. Only format 2 has it.
+    /// Up to this block every mark was checked, and every erasure was applied. Format 1 lacks it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) erased_to: Option<u64>,
     /// Finds the blocks that an erasure concerns.
@@ -149,8 +150,12 @@ impl BlocksFile {
     }
 }
 
-/// The latest version of the format. A backup has version 1 until it has an erasure.
-pub(crate) const FORMAT: u32 = 2;
+/// The latest version of the format, which a manifest has while it has pages.
+pub(crate) const FORMAT: u32 = 3;
+/// The version without pages from the first erasure on. Before that it is 1.
+const FORMAT_WITH_ERASURES: u32 = 2;
+/// The field with the hashes of the pages.
+const PAGE_HASHES: &str = "pages";
 /// The field with the hash of all other fields.
 const CHECKSUM: &str = "checksum";
 
@@ -182,7 +187,8 @@ impl Manifest {
         }
     }
 
-    pub(super) fn parse(text: &[u8], place: &Place) -> Result<Self, Error> {
+    /// Also reads the pages that the text names, and returns them.
+    pub(super) fn parse(text: &[u8], place: &Place) -> Result<(Self, Vec<Page>), Error> {
         let fail = |defect| manifest_damaged(place, defect);
         let mut fields: Value =
             serde_json::from_slice(text).map_err(|it| fail(ManifestDefect::Syntax(it)))?;
@@ -190,6 +196,8 @@ impl Manifest {
         let stored = fields.as_object_mut().and_then(|it| it.remove(CHECKSUM));
         let mut manifest =
             Self::deserialize(&fields).map_err(|it| fail(ManifestDefect::Syntax(it)))?;
+        let hashes = Option::<Vec<String>>::deserialize(&fields[PAGE_HASHES])
+            .map_err(|error| fail(ManifestDefect::Syntax(error)))?;
         manifest.has_checksum = stored.is_some();
         if stored.is_some_and(|stored| stored != checksum(fields)) {
             return Err(fail(ManifestDefect::Checksum));
@@ -197,6 +205,15 @@ impl Manifest {
         if !(1..=FORMAT).contains(&manifest.format) {
             return Err(fail(ManifestDefect::Format(manifest.format)));
         }
+        if manifest.format == FORMAT {
+            manifest.format = manifest.erased_to.map_or(1, |_| FORMAT_WITH_ERASURES);
+        }
+        let unpaged = std::mem::take(&mut manifest.files);
+        let mut pages = Vec::new();
+        for sha256 in hashes.unwrap_or_default() {
+            pages.push(Page::read(place, sha256, &mut manifest.files)?);
+        }
+        manifest.files.extend(unpaged);
         let mut next = 1;
         for file in &manifest.files {
             if file.first != next || file.last < file.first {
@@ -216,12 +233,18 @@ impl Manifest {
             return Err(fail(ManifestDefect::Height { stated: manifest.height, end: next - 1 }));
         }
         manifest.lower_verified(manifest.height);
-        Ok(manifest)
+        Ok((manifest, pages))
     }
 
-    /// The content of the file.
-    pub(super) fn text(&self) -> Vec<u8> {
-        let mut fields = serde_json::to_value(self).expect("all keys are strings");
+    /// The content of the file, if these pages have the first files.
+    pub(super) fn text(&self, pages: &[Page]) -> Vec<u8> {
+        let mut unpaged = self.clone();
+        unpaged.files.drain(..pages.last().map_or(0, |page| page.files.end));
+        let mut fields = serde_json::to_value(unpaged).expect("all keys are strings");
+        if !pages.is_empty() {
+            fields["format"] = FORMAT.into();
+            fields[PAGE_HASHES] = pages.iter().map(|page| page.sha256.as_str()).collect();
+        }
         if self.has_checksum {
             fields[CHECKSUM] = checksum(fields.clone()).into();
         }
@@ -288,7 +311,7 @@ impl Manifest {
 
     /// Records that the blocks have an erasure, so that a version which would not apply it stays away.
     pub(super) fn mark_erasures(&mut self) {
-        self.format = FORMAT;
+        self.format = FORMAT_WITH_ERASURES;
         self.erased_to.get_or_insert(0);
     }
 

@@ -4,6 +4,7 @@
 
 use super::{
     manifest::{BlocksFile, MANIFEST, Manifest},
+    pages::{self, Page},
     place::{FileVersion, Place},
 };
 use crate::{
@@ -14,13 +15,41 @@ use crate::{
 /// The manifest of a place, as this command has last read or written it.
 pub(super) struct ManifestFile<'a> {
     pub(super) place: &'a Place,
-    stored: Option<(Manifest, FileVersion)>,
+    stored: Option<StoredManifest>,
+    /// Whether a write may give the manifest its first pages, after which earlier versions refuse it.
+    pub(super) may_begin_pages: bool,
+}
+
+pub(super) struct StoredManifest {
+    pub(super) manifest: Manifest,
+    pub(super) pages: Vec<Page>,
+    pub(super) version: FileVersion,
+}
+
+impl StoredManifest {
+    /// Reads the pages of a version. If another command has replaced them, it returns the later manifest.
+    pub(super) fn load(
+        place: &Place,
+        mut found: Option<FileVersion>,
+    ) -> Result<Option<Self>, Error> {
+        while let Some(version) = found {
+            let error = match Manifest::parse(&version.content, place) {
+                Ok((manifest, pages)) => return Ok(Some(Self { manifest, pages, version })),
+                Err(error) => error,
+            };
+            found = place.get(MANIFEST)?;
+            if found.as_ref().is_some_and(|now| now.content == version.content) {
+                return Err(error);
+            }
+        }
+        Ok(None)
+    }
 }
 
 impl<'a> ManifestFile<'a> {
     pub(super) fn read(place: &'a Place) -> Result<Self, Error> {
-        let parse = |it: FileVersion| Ok::<_, Error>((Manifest::parse(&it.content, place)?, it));
-        Ok(Self { place, stored: place.get(MANIFEST)?.map(parse).transpose()? })
+        let stored = StoredManifest::load(place, place.get(MANIFEST)?)?;
+        Ok(Self { place, stored, may_begin_pages: false })
     }
 
     /// Runs `work`, and runs it again if it failed while another command changed the manifest.
@@ -35,7 +64,9 @@ impl<'a> ManifestFile<'a> {
                 Err(error) => error,
             };
             match Self::read(place) {
-                Ok(now) if now.manifest() != file.manifest() => file = now,
+                Ok(now) if now.manifest() != file.manifest() || now.pages() != file.pages() => {
+                    file = now;
+                }
                 Ok(_) | Err(_) => return Err(error),
             }
         }
@@ -43,7 +74,7 @@ impl<'a> ManifestFile<'a> {
 
     /// `None` without a backup.
     pub(super) fn manifest(&self) -> Option<&Manifest> {
-        self.stored.as_ref().map(|(manifest, _)| manifest)
+        self.stored.as_ref().map(|stored| &stored.manifest)
     }
 
     pub(super) fn existing(&self) -> Result<Manifest, Error> {
@@ -63,12 +94,11 @@ impl<'a> ManifestFile<'a> {
 
     /// Fails in a bucket with a retention policy, where a deletion would hide files that it cannot remove.
     pub(super) fn check_deletable(&mut self) -> Result<(), Error> {
-        let is_retained = |it: &Self| it.stored.as_ref().is_some_and(|it| it.1.is_retained());
         // Only a write shows the policy.
-        if self.place.is_bucket() && !is_retained(self) {
-            self.write(&self.existing()?)?;
+        if self.place.is_bucket() && !self.is_retained() {
+            self.write(&self.existing()?, self.pages().to_vec())?;
         }
-        if is_retained(self) { Err(self.place.fail_whole(BackupFault::Retained)) } else { Ok(()) }
+        if self.is_retained() { Err(self.place.fail_whole(BackupFault::Retained)) } else { Ok(()) }
     }
 
     /// Fails if another command has changed the manifest.
@@ -76,16 +106,52 @@ impl<'a> ManifestFile<'a> {
         if self.manifest() == Some(manifest) {
             return Ok(());
         }
-        self.write(manifest)
+        if self.pages().is_empty() && !self.may_begin_pages {
+            return self.write(manifest, Vec::new());
+        }
+        let before = self.manifest().map_or(&[][..], |stored| &stored.files);
+        let kept = self.pages().iter().filter_map(|page| page.moved(before, &manifest.files));
+        let pages = pages::write(self.place, &manifest.files, &Vec::from_iter(kept))?;
+        self.write(manifest, pages)
     }
 
-    fn write(&mut self, manifest: &Manifest) -> Result<(), Error> {
-        let text = manifest.text();
-        let written = self.place.put_if(MANIFEST, text, self.stored.as_ref().map(|it| &it.1))?;
-        let written =
-            written.ok_or_else(|| self.place.fail(MANIFEST, FileFault::ConditionFailed))?;
-        self.stored = Some((manifest.clone(), written));
+    /// Writes the pages again that were removed since this command has read or written them.
+    pub(super) fn restore_pages(&mut self) -> Result<(), Error> {
+        let mut present = Vec::new();
+        for page in self.pages() {
+            present.extend(self.place.size(&page.name())?.map(|_| page.clone()));
+        }
+        if present.len() == self.pages().len() {
+            return Ok(());
+        }
+        let manifest = self.existing()?;
+        self.write(&manifest, pages::write(self.place, &manifest.files, &present)?)
+    }
+
+    fn write(&mut self, manifest: &Manifest, pages: Vec<Page>) -> Result<(), Error> {
+        let place = self.place;
+        // The listing comes first, so it has no page of a backup that continues the new manifest. Credentials that may
+        // not list suffice for a backup.
+        let unused = if pages == self.pages() || self.is_retained() {
+            Vec::new()
+        } else {
+            pages::unused(place, &pages).unwrap_or_default()
+        };
+        let expected = self.stored.as_ref().map(|stored| &stored.version);
+        let written = place.put_if(MANIFEST, manifest.text(&pages), expected)?;
+        let version = written.ok_or_else(|| place.fail(MANIFEST, FileFault::ConditionFailed))?;
+        self.stored = Some(StoredManifest { manifest: manifest.clone(), pages, version });
+        // Ignore errors: a leftover page has no data of a transaction, and only wastes space.
+        let _ = unused.iter().try_for_each(|name| place.remove(name));
         Ok(())
+    }
+
+    fn pages(&self) -> &[Page] {
+        self.stored.as_ref().map_or(&[], |stored| &stored.pages)
+    }
+
+    fn is_retained(&self) -> bool {
+        self.stored.as_ref().is_some_and(|stored| stored.version.is_retained())
     }
 }
 

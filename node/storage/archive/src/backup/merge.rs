@@ -65,12 +65,18 @@ impl Writer<'_, '_> {
     }
 
     /// Merges as many of the files as one can hold. The manifest has only their compressed sizes.
+    ///
+    /// A file that cannot be read ends the group and is final, so that it does not stop later merges.
     fn merge_files(&mut self, files: &[BlocksFile], is_final: bool) -> Result<(), Error> {
         let mut records = Vec::new();
         let mut count = 0;
+        let mut unreadable = None;
         for file in files {
             self.check_interrupt()?;
-            let more = content(self.place, file)?;
+            let Some(more) = self.unless_unreadable(content(self.place, file))? else {
+                unreadable = Some(file);
+                break;
+            };
             if count > 0 && records.len() + more.len() > FILE_BYTES {
                 break;
             }
@@ -79,7 +85,7 @@ impl Writer<'_, '_> {
         }
         let mut manifest = self.manifest.clone();
         if is_final || count < files.len() {
-            manifest.merged_to = files[count - 1].last;
+            manifest.merged_to = unreadable.unwrap_or_else(|| &files[count - 1]).last;
         }
         if count > 1 {
             return self.replace_files(manifest, &files[..count], &records);
@@ -87,6 +93,17 @@ impl Writer<'_, '_> {
         self.file.replace(&manifest)?;
         self.manifest = manifest;
         Ok(())
+    }
+
+    /// Turns a failed read into a warning and `None`, for a step that can do without the file.
+    pub(super) fn unless_unreadable<T>(&self, read: Result<T, Error>) -> Result<Option<T>, Error> {
+        match read {
+            Err(error) if error.is_unreadable() => {
+                self.place.notify(Notice::FileSkipped(&error));
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
     }
 
     /// Puts one file with their records in the place of consecutive files, and then writes `manifest`.

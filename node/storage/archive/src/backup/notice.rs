@@ -32,8 +32,10 @@ pub enum Notice<'a> {
     MergedFileLocked(&'a Error),
     /// Files are not merged, because the place may still keep so many that were merged before.
     MergingPaused(usize),
-    /// A merged file or the index cannot be written. The backup is whole without them.
+    /// A merged file or the index cannot be written or read. The backup is whole without them.
     NotMerged(&'a Error),
+    /// A file cannot be read, so it is not merged, indexed, converted or removed.
+    FileSkipped(&'a Error),
     /// This unlisted file has blocks of another branch, and is read in each run.
     OtherBranchKept(&'a str),
     /// A file that might have repaired the backup does not serve.

@@ -32,6 +32,20 @@ pub struct Place {
     location: Location,
     on_notice: Box<OnNotice>,
     traffic: Mutex<Traffic>,
+    /// Runs before each access to a file, and may refuse it.
+    #[cfg(test)]
+    pub(super) before_access: Box<BeforeAccess>,
+}
+
+#[cfg(test)]
+type BeforeAccess = dyn Fn(&Place, &str, Access) -> Result<(), Error> + Send + Sync;
+
+#[cfg(test)]
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    Read,
+    Write { bytes: usize },
+    Remove,
 }
 
 /// What the calls on a [`Place`] have cost. Retries and the further pages of a listing are not counted.
@@ -100,7 +114,13 @@ impl Place {
             Some(Ok(directory)) => Location::Directory(directory.into()),
             Some(Err(url)) => Location::Bucket(Bucket::open(url)?),
         };
-        Ok(Self { location, on_notice: Box::new(on_notice), traffic: Mutex::default() })
+        Ok(Self {
+            location,
+            on_notice: Box::new(on_notice),
+            traffic: Mutex::default(),
+            #[cfg(test)]
+            before_access: Box::new(|_, _, _| Ok(())),
+        })
     }
 
     /// The cost of all calls so far.
@@ -141,6 +161,8 @@ impl Place {
 
     /// `None` if the file is not there.
     pub(super) fn get(&self, file: &str) -> Result<Option<FileVersion>, Error> {
+        #[cfg(test)]
+        (self.before_access)(self, file, Access::Read)?;
         let found = match &self.location {
             Location::Directory(directory) => {
                 directory::unless_missing(fs::read(directory.join(file)))
@@ -175,6 +197,8 @@ impl Place {
 
     /// Writes a file durably, whole or not at all.
     pub(super) fn put(&self, file: &str, content: &[u8]) -> Result<(), Error> {
+        #[cfg(test)]
+        (self.before_access)(self, file, Access::Write { bytes: content.len() })?;
         self.count(content.len());
         match &self.location {
             Location::Directory(directory) => directory::draft(&directory.join(file), content)
@@ -193,6 +217,8 @@ impl Place {
         content: Vec<u8>,
         expected: Option<&FileVersion>,
     ) -> Result<Option<FileVersion>, Error> {
+        #[cfg(test)]
+        (self.before_access)(self, file, Access::Write { bytes: content.len() })?;
         self.count(content.len());
         let notify = |notice: Notice<'_>| self.notify(notice);
         match &self.location {
@@ -215,6 +241,8 @@ impl Place {
 
     /// Removes a file, if it is there.
     pub(super) fn remove(&self, file: &str) -> Result<(), Error> {
+        #[cfg(test)]
+        (self.before_access)(self, file, Access::Remove)?;
         self.count(0);
         let fail = |why: String| self.fail(file, FileFault::Unremovable(why));
         match &self.location {

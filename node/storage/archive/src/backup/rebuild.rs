@@ -64,7 +64,7 @@ impl<'a> Rebuild<'a> {
         if !is_stored {
             place.put(GENESIS, genesis.to_json().as_bytes())?;
         }
-        if place.put_if(MANIFEST, survey.manifest.text(), self.old.as_ref())?.is_none() {
+        if place.put_if(MANIFEST, survey.manifest.text(&[]), self.old.as_ref())?.is_none() {
             return Err(place.fail(MANIFEST, FileFault::Contended));
         }
         Ok(Rebuilt { manifest: survey.manifest, left_out: survey.left_out })

@@ -1,5 +1,8 @@
 //! A validator in memory, with its backups in directories.
 
+mod paging;
+mod unreadable_files;
+
 use std::{
     cell::{Cell, RefCell},
     fs,
@@ -29,7 +32,8 @@ use super::{
 use crate::{Error, Monitor, Trusted, Unattended, error::CallerError};
 
 /// About twenty blocks fill a file.
-const SMALL: Sizes = Sizes { full_bytes: 12_000, index_entries: 64 };
+const SMALL: Sizes =
+    Sizes { new_bytes: upstream::FILE_BYTES, full_bytes: 12_000, index_entries: 64 };
 
 struct World {
     federation: Federation,
@@ -37,6 +41,8 @@ struct World {
     /// With the marks of all erasures.
     blocks: RefCell<Vec<Block>>,
     pruned_to: Cell<usize>,
+    /// The most blocks in a response.
+    response_blocks: Cell<usize>,
     scratch: Scratch,
 }
 
@@ -45,7 +51,15 @@ impl World {
         let federation = Federation::newest(1);
         let store = MemoryStore::new(&federation.genesis);
         let (blocks, pruned_to) = Default::default();
-        Self { federation, store, blocks, pruned_to, scratch: Scratch::in_memory() }
+        let response_blocks = Cell::new(20);
+        Self {
+            federation,
+            store,
+            blocks,
+            pruned_to,
+            response_blocks,
+            scratch: Scratch::in_memory(),
+        }
     }
 
     fn height(&self) -> u64 {
@@ -91,7 +105,7 @@ impl World {
         records.finish()
     }
 
-    /// `client` runs before each response with blocks, which has at most 20.
+    /// `client` runs before each response with blocks.
     fn upstream<'a>(&'a self, client: impl Fn() + 'a) -> Upstream<'a> {
         let get = move |path: &str| -> Result<(Vec<u8>, u64), CallerError> {
             let Some(from) = path.strip_prefix("/blocks?from=") else {
@@ -104,7 +118,7 @@ impl World {
             if from as u64 <= self.height() + 1 {
                 client();
             }
-            Ok((self.records(from, 20), self.height()))
+            Ok((self.records(from, self.response_blocks.get()), self.height()))
         };
         let port = AdminPort { url: "test".to_owned(), get: Box::new(get) };
         Upstream::choose(vec![port], None).unwrap()
