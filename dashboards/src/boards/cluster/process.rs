@@ -27,14 +27,17 @@ pub(super) fn row() -> Row {
                 .query(VALIDATOR, by_validator("cairn_tokio_queue_depth")),
             Panel::lines("Runtime tasks", Unit::Count, "Tasks of the asynchronous runtime: a few for each connection and stream. If their number grows while the number of connections does not, tasks leak: report it.")
                 .query(VALIDATOR, by_validator("cairn_tokio_tasks")),
-            Panel::lines("Threads", Unit::Count, "Threads of each validator, and the worker threads of the runtime. The number is constant after the start.")
+            Panel::lines("Threads", Unit::Count, "Threads of each validator, and the worker threads of the runtime. It rises only briefly, while old rows are read from the disk.")
                 .query(PROCESS, by_process("process_threads{@}"))
                 .add(Query::new("running tasks", "max(cairn_tokio_workers{@})").colour("text").dashed()),
             Panel::lines("Open files, share of the limit", Unit::Ratio, "Open file descriptors as a share of the limit of the process. Near 100 %, connections are refused: raise the limit (LimitNOFILE, or that of the container).")
                 .max(1.0)
                 .query(PROCESS, by_process("process_open_fds{@} / process_max_fds{@}")),
+            Panel::lines("Filters on disk", Unit::Bytes, "Filters of the index that are not in memory. They cost each transaction further reads of the disk. If this stays above 0, raise `index_memory_mib` and the memory limit by that much.")
+                .sized(8, 6)
+                .query(VALIDATOR, by_validator("cairn_index_unloaded_filter_bytes")),
             Panel::lines("Dropped spans, by reason", Unit::PerSecond, "Spans of traces that were not delivered. *unreachable* and *refused*: check the collector, and [traces] in the configuration. *busy* and *queue_full*: there are more spans than can be sent, so lower `sample`. Traces never delay the ledger.")
-                .sized(24, 6)
+                .sized(16, 6)
                 .add(Query::new("{{reason}}", rate_by("reason", "cairn_spans_dropped_total")).may_be_empty("only when spans were dropped")),
         ],
     )

@@ -182,6 +182,8 @@ cairn_metrics::metrics! {
     search_off: Gauge = gauge("cairn_search_off", "boolean");
     /// Height up to which the index of accounts has the blocks. By default it advances only while it is in use.
     accounts_height: Gauge = gauge("cairn_accounts_height", "blocks");
+    /// Bytes of the index's filters that do not fit into `index_memory_mib`, or are not loaded yet.
+    unloaded_filters: Gauge = gauge("cairn_index_unloaded_filter_bytes", "bytes");
     /// 1 while the store responds, else 0; always 1 for the embedded store.
     store_reachable: Gauge = gauge("cairn_store_reachable", "boolean");
     /// Blocks that were read to find damage, and in TiKV compared with their rows.

@@ -128,6 +128,8 @@ pub struct Config {
     pub streams: usize,
     /// The time in which everything that this validator keeps is read once, to find damage.
     pub scrub_every: Duration,
+    /// The memory for the filters of the index, in bytes.
+    pub index_memory: u64,
     /// Set if this node drops old blocks.
     pub retention: Option<cairn_pruning::Retention>,
     /// Set if this node keeps no search index.
@@ -274,6 +276,9 @@ struct ConfigFile {
     #[serde(default)]
     accounts: WrittenAccounts,
     retention: Option<cairn_pruning::RetentionSection>,
+    /// Memory for the filters of the main index: 16 to 1,048,576. A million transfers need 4 MiB, and what does not
+    /// fit is read from the disk. [default: `128`]
+    index_memory_mib: Option<u64>,
     /// Whether this node keeps the search index. [default: `true`]
     search: Option<bool>,
     /// Names of the nodes that keep the search index, for a file that several nodes share. `search` takes
@@ -488,6 +493,7 @@ impl Config {
             mempool: mempool.checked()?,
             streams: streams.checked()?,
             scrub_every: scrub.checked()?,
+            index_memory: checked_index_memory(written.index_memory_mib)?,
             retention,
             search_off,
             accounts_always_current: accounts.always_current,
@@ -575,6 +581,13 @@ fn checked_log_wait(ms: Option<u64>) -> Result<Duration, String> {
         return Err(format!("log_wait_ms: {ms} must be from 1 to {most}"));
     }
     Ok(wait)
+}
+
+fn checked_index_memory(mib: Option<u64>) -> Result<u64, String> {
+    match mib.unwrap_or(cairn_store::INDEX_MEMORY_MIB) {
+        mib @ 16..=1_048_576 => Ok(mib << 20),
+        other => Err(format!("index_memory_mib: {other} must be from 16 to 1048576 MiB")),
+    }
 }
 
 impl WrittenScrub {
@@ -901,6 +914,7 @@ mod tests {
             ("[traces]\nsample = -0.1",              "traces.sample",       "no share"),
             ("[traces.headers]\n'a b' = 'c'",        "traces.headers",      "no name of a header"),
             ("[streams]\nmost = 0",                  "streams.most",        "no stream"),
+            ("index_memory_mib = 4294967296",       "index_memory_mib",    "bytes in place of MiB"),
             ("[scrub]\nevery_s = 0",                 "scrub.every_s",       "without a pause"),
             ("retention = '30d'",                    "retention.age",       "no table"),
             ("retention.age = '30'",                 "retention.age",       "no unit"),

@@ -28,7 +28,7 @@ use tokio::{sync::watch, task::AbortHandle};
 
 use self::{known_height::KnownHeight, reporter::StatusReporter, traffic::Traffic};
 pub(crate) use self::{
-    metrics::count_damage, quorum::QuorumView, reporter::POLL_INTERVAL, serving::Serving,
+    metrics::measure_store, quorum::QuorumView, reporter::POLL_INTERVAL, serving::Serving,
 };
 use crate::{
     epoch::{Node, OpenedEpoch},

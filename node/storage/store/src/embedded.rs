@@ -282,6 +282,10 @@ impl StoreWriter for Embedded {
 }
 
 impl Maintenance for Embedded {
+    fn unloaded_filter_bytes(&self) -> u64 {
+        self.index.index().unloaded_filter_bytes()
+    }
+
     fn damage_counts(&self) -> DamageCounts {
         self.scrub.counts()
     }

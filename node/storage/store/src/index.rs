@@ -11,6 +11,8 @@
 //! |---|---|
 //! | [`writing`] | adds blocks, flushes, and merges runs |
 //! | [`lookups`], [`lists`], [`chunks`] | read single rows, lists, and the snapshot for a validator that joins |
+//! | [`together`] | looks up many keys, with their reads of the disk at the same time |
+//! | [`summaries`] | keeps the filters of large runs within the set memory |
 //! | [`unspent`] | keeps the lists of unspent outputs, which follow from the rows |
 //! | [`draft`], [`conversion`] | build an index from such a snapshot, or from the files of an earlier version |
 //! | [`replay`], [`rebuilding`] | add stored blocks, and those of a backup |
@@ -25,6 +27,7 @@ pub(crate) mod conversion;
 mod directory;
 mod draft;
 mod entry;
+mod file;
 mod filter;
 mod indexer;
 mod lists;
@@ -35,8 +38,10 @@ mod rebuilding;
 mod replay;
 mod row;
 mod run;
+mod summaries;
 #[cfg(test)]
 mod tests;
+mod together;
 mod unspent;
 mod writing;
 
@@ -53,7 +58,6 @@ use std::{
 use cairn_ledger::ids::Height;
 use parking_lot::{Mutex, RwLock};
 
-pub use self::indexer::SMALL_INDEX;
 use self::{
     cache::UnspentCache, manifest::Manifest, memtable::Memtable, run::Run, unspent::UnspentLists,
 };
@@ -66,6 +70,10 @@ pub(crate) use self::{
     memtable::EncodedRows,
     rebuilding::{KeptBlocks, Rebuild},
     replay::BlockOrigin,
+};
+pub use self::{
+    indexer::SMALL_INDEX,
+    summaries::{INDEX_MEMORY_MIB, set_index_memory},
 };
 use crate::{
     Findings, Problem, StoreError,
@@ -120,6 +128,11 @@ impl Tables {
     /// The memtables in the order of their rows.
     fn memtables(&self) -> impl Iterator<Item = &Memtable> {
         self.frozen.iter().map(|frozen| &frozen.memtable).chain([&self.active])
+    }
+
+    /// The length of the rows that are on the disk.
+    fn file_end(&self) -> u64 {
+        self.frozen.as_ref().map_or(self.active.start, |frozen| frozen.memtable.start)
     }
 }
 
@@ -235,7 +248,7 @@ impl Index {
     /// The size of its rows and runs on the disk. The rows of a flush that has not ended count already.
     pub(crate) fn bytes(&self) -> u64 {
         let tables = self.tables.read();
-        tables.active.start + tables.runs.iter().map(|run| run.info.bytes).sum::<u64>()
+        tables.active.start + tables.runs.iter().map(|run| run.disk_bytes()).sum::<u64>()
     }
 }
 

@@ -91,7 +91,7 @@ pub use declarations::blocks_with_declarations;
 pub use error::StoreError;
 pub use files::{Directory, replace, replace_secret};
 pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
-pub use index::SMALL_INDEX;
+pub use index::{INDEX_MEMORY_MIB, SMALL_INDEX, set_index_memory};
 pub use lookup::{
     AssetRange, Located, OutputPlace, OwnedOutput, OwnerRange, Spent, UnspentList, UnspentOutput,
     UnspentPart, UnspentRange,

@@ -207,6 +207,7 @@ impl Maintenance for RetryingStore {
     forward! {
         self => self.store;
         fn damage_counts() -> DamageCounts;
+        fn unloaded_filter_bytes() -> u64;
         fn scrub() -> Result<(), StoreError>;
         fn scrub_every(period: Duration) -> Result<(), StoreError>;
         fn report_divergence();

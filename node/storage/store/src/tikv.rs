@@ -415,6 +415,10 @@ impl StoreWriter for TikvStore {
 }
 
 impl Maintenance for TikvStore {
+    fn unloaded_filter_bytes(&self) -> u64 {
+        self.index.index().unloaded_filter_bytes()
+    }
+
     fn damage_counts(&self) -> DamageCounts {
         let blocks = *self.blocks.counts();
         self.index.add_damage_counts(blocks)

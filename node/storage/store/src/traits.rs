@@ -273,6 +273,11 @@ pub trait Maintenance {
         DamageCounts::default()
     }
 
+    /// The bytes of the index's filters that are not in [its memory](crate::set_index_memory).
+    fn unloaded_filter_bytes(&self) -> u64 {
+        0
+    }
+
     /// Reads everything at once, and repairs what can be repaired without peers. [`Maintenance::damaged`] reports the
     /// blocks that stay damaged, also after the next opening with [`crate::DamagedBlocks::Fetch`].
     ///

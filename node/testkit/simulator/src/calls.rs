@@ -133,6 +133,8 @@ const HANDLERS: &[(&[i64], Handler)] = {
         (&[SYS_kill], processes::signal),
         // Callers fall back to `read` and `write`.
         (&[SYS_copy_file_range, SYS_sendfile, SYS_splice], |_, _| Ok(Answer::error(ENOSYS))),
+        // What is in the real page cache differs between runs. The caller then reads with `pread`.
+        (&[SYS_preadv2], |_, _| Ok(Answer::error(EOPNOTSUPP))),
         // These would wait in real time.
         (
             &[SYS_select, SYS_pselect6, SYS_epoll_pwait2, SYS_futex_waitv, SYS_io_uring_setup],
@@ -164,7 +166,7 @@ impl Kernel {
     /// Whether a call takes time and counts in the trace. Reads of files do not, because those of `/proc` and `/etc`
     /// differ between runs and machines.
     pub(crate) fn is_step(&self, call: &Call) -> io::Result<bool> {
-        if call.number == libc::SYS_pread64 {
+        if [libc::SYS_pread64, libc::SYS_preadv2].contains(&call.number) {
             return Ok(false);
         }
         if call.number != libc::SYS_read {

@@ -12,7 +12,7 @@ use tokio::{sync::watch, time::sleep};
 use crate::{
     config::ObserverConfig,
     epoch::Node,
-    status::{POLL_INTERVAL, QuorumView, count_damage},
+    status::{POLL_INTERVAL, QuorumView, measure_store},
 };
 
 /// Why an observer does not vote.
@@ -76,7 +76,7 @@ fn complete_status(node: &Node, status: NodeStatus) -> NodeStatus {
     let tip = node.query.tip();
     let history = node.query.history();
     let federation = history.tip();
-    let damage = count_damage(&**store, metrics);
+    let damage = measure_store(&**store, metrics);
     let record = federation.record();
     let set = federation.set();
     let unavailable =

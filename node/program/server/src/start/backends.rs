@@ -108,6 +108,7 @@ impl StoreLocation {
         genesis: &Arc<Genesis>,
         metrics: Arc<Metrics>,
     ) -> Result<Self, Failure> {
+        cairn_store::set_index_memory(config.index_memory);
         let record = ChangeRecord::read(path, config.store).map_err(store_failure)?;
         let uses_tikv = config.order == OrderKind::Tikv
             || [config.store, record.active].contains(&StoreKind::Tikv)

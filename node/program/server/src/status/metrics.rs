@@ -32,7 +32,7 @@ impl StatusReporter {
         metrics.order_term.set(value_of(self.order.term()));
         metrics.pending_transactions.set(value_of(self.mempool.pending_count()));
         metrics.pending_bytes.set(value_of(self.mempool.pending_bytes()));
-        count_damage(&*self.store, metrics);
+        measure_store(&*self.store, metrics);
         let mesh = self.mesh.counters();
         advance_to(&metrics.mesh_connects, mesh.connects);
         advance_to(&metrics.mesh_sent_bytes, mesh.bytes_sent);
@@ -79,8 +79,9 @@ impl StatusReporter {
     }
 }
 
-/// Updates the metrics of damage in the store and the search index, and returns their sums.
-pub(crate) fn count_damage(store: &dyn Store, metrics: &Metrics) -> DamageCounts {
+/// Updates the metrics of the store, and returns the sums of its damage and that of the search index.
+pub(crate) fn measure_store(store: &dyn Store, metrics: &Metrics) -> DamageCounts {
+    metrics.unloaded_filters.set(value_of(store.unloaded_filter_bytes()));
     let DamageCounts { blocks, damaged, repaired, read_ms } = store.damage_counts();
     advance_to(&metrics.store_scrubbed, blocks);
     // The search index is built again by itself.

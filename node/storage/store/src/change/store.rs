@@ -111,6 +111,7 @@ impl Maintenance for ChangingStore {
         fn damaged() -> Vec<Height>;
         fn prune_height_for(bytes: u64) -> Height;
         fn block_bytes() -> u64;
+        fn unloaded_filter_bytes() -> u64;
         fn first_unindexed() -> Option<Height>;
         fn index_pruned(block: &Block) -> Result<(), StoreError>;
     }

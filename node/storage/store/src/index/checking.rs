@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use cairn_base::{files::open_uncached, pace::Pace};
 
-use super::{Index, Manifest, ROWS, Run, row};
+use super::{Index, Manifest, ROWS, row};
 use crate::{
     StoreError,
     files::{corrupt, read_error},
@@ -45,7 +45,7 @@ impl Index {
         position: &Cell<CheckedTo>,
         pace: &Pace<'_>,
     ) -> Result<(), StoreError> {
-        let mut manifest = {
+        let (manifest, mut runs) = {
             let saved = self.saved.lock();
             // An index that was replaced has no files to check.
             let Some(manifest) = &*saved else { return Ok(()) };
@@ -53,7 +53,9 @@ impl Index {
             if Manifest::read(&self.directory)?.runs != manifest.runs {
                 return Err(corrupt(&self.directory.path, 0, "its manifest is an older one"));
             }
-            manifest.clone()
+            let runs =
+                self.tables.read().runs.iter().map(|run| run.without_loaded()).collect::<Vec<_>>();
+            (manifest.clone(), runs)
         };
         if position.get().salt != self.salt {
             position.set(CheckedTo { salt: self.salt, ..CheckedTo::default() });
@@ -88,16 +90,16 @@ impl Index {
             }
         }
         // A new run has a higher number, so in this order one number says where a check continues.
-        manifest.runs.sort_by_key(|info| info.number);
-        for info in manifest.runs.into_iter().filter(|info| info.number >= start.run) {
+        runs.sort_by_key(|run| run.info.number);
+        for run in runs.into_iter().filter(|run| run.info.number >= start.run) {
+            let info = run.info;
             if !should_continue.get() {
                 break;
             }
             let first = if info.number == start.run { start.pages } else { 0 };
-            let checked =
-                Run::check(&self.directory.path, info, self.salt, first, &|pages, bytes| {
-                    has_read(CheckedTo { run: info.number, pages, ..start }, bytes)
-                });
+            let checked = run.check(first, &|pages, bytes| {
+                has_read(CheckedTo { run: info.number, pages, ..start }, bytes)
+            });
             // An error is no damage if the run was merged meanwhile, because its file is removed then.
             if checked.is_err()
                 && self.saved.lock().as_ref().is_some_and(|saved| saved.runs.contains(&info))

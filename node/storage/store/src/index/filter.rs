@@ -1,47 +1,36 @@
 //! A Bloom filter that has all bits of a key in one word, so that a test reads one line of memory.
 //!
-//! Each [run](super::run) has one for each family with point lookups, so that most absent keys cost no read of the
-//! disk.
+//! Each [run](super::run) has filters for the families with point lookups, so that most absent keys cost no read of the
+//! disk. A filter without words lets every key pass.
 
-/// A run with more keys in a family has no filter for it, which bounds the memory of a filter. Each lookup then reads
-/// the disk for that run, but merges leave only few runs of this size.
-const KEYS_MAX: u64 = 8 << 20;
-/// About one of 200 absent keys passes.
+/// With so many keys in a word, about one of 200 absent keys passes.
 const KEYS_PER_WORD: u64 = 4;
 
-/// The words of a filter. A filter without words lets every key pass.
-#[derive(Debug, Default)]
-pub(super) struct Filter(pub(super) Vec<u64>);
+/// A word of a filter, big-endian as on the disk.
+pub(super) type Word = [u8; 8];
 
-/// The bits that stand for one key.
-struct Probe {
-    /// The index of the word that has them.
-    word: usize,
-    bits: u64,
+pub(super) fn for_keys(keys: u64) -> Vec<Word> {
+    vec![Word::default(); keys.div_ceil(KEYS_PER_WORD) as usize]
 }
 
-impl Filter {
-    pub(super) fn for_keys(keys: u64) -> Self {
-        let words = if keys <= KEYS_MAX { keys.div_ceil(KEYS_PER_WORD) } else { 0 };
-        Self(vec![0; words as usize])
-    }
+/// The upper half of the hash chooses the word.
+fn word_index(filter: &[Word], hash: u64) -> usize {
+    (((hash >> 32) * filter.len() as u64) >> 32) as usize
+}
 
-    /// The upper half of the hash chooses the word, and five groups of six lower bits each choose a bit.
-    fn probe(&self, hash: u64) -> Probe {
-        let word = ((hash >> 32) * self.0.len() as u64) >> 32;
-        let bit = |shift: u32| 1_u64 << (hash >> shift & 63);
-        Probe { word: word as usize, bits: bit(0) | bit(6) | bit(12) | bit(18) | bit(24) }
-    }
+/// Five groups of six lower bits of the hash each choose a bit.
+fn bits(hash: u64) -> u64 {
+    let bit = |shift: u32| 1_u64 << (hash >> shift & 63);
+    bit(0) | bit(6) | bit(12) | bit(18) | bit(24)
+}
 
-    pub(super) fn add(&mut self, hash: u64) {
-        let Probe { word, bits } = self.probe(hash);
-        if let Some(word) = self.0.get_mut(word) {
-            *word |= bits;
-        }
+pub(super) fn add(filter: &mut [Word], hash: u64) {
+    if let Some(word) = filter.get_mut(word_index(filter, hash)) {
+        *word = (u64::from_be_bytes(*word) | bits(hash)).to_be_bytes();
     }
+}
 
-    pub(super) fn may_have(&self, hash: u64) -> bool {
-        let Probe { word, bits } = self.probe(hash);
-        self.0.get(word).is_none_or(|word| word & bits == bits)
-    }
+pub(super) fn may_have(filter: &[Word], hash: u64) -> bool {
+    let bits = bits(hash);
+    filter.get(word_index(filter, hash)).is_none_or(|word| u64::from_be_bytes(*word) & bits == bits)
 }

@@ -51,6 +51,10 @@ pub(crate) trait StoredBlocks: Send + Sync {
 /// If this environment variable is set, a program that is built for tests flushes its index every few blocks.
 pub const SMALL_INDEX: &str = "CAIRN_SMALL_INDEX";
 
+pub(super) fn is_small_index() -> bool {
+    cfg!(feature = "testing") && std::env::var_os(SMALL_INDEX).is_some()
+}
+
 /// Limits that tests reduce.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
@@ -64,8 +68,7 @@ pub(crate) struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        let is_small = cfg!(feature = "testing") && std::env::var_os(SMALL_INDEX).is_some();
-        let flush_weight = if is_small { 200 } else { 256 * 1024 };
+        let flush_weight = if is_small_index() { 200 } else { 256 * 1024 };
         Self { flush_weight, weight_max: flush_weight * 5 / 2, chunk_bytes: BLOCK_BYTES_MAX }
     }
 }
@@ -104,7 +107,7 @@ struct Work {
     /// While a damaged index is being replaced, the next block that the new index needs.
     renewal: Option<Height>,
     /// For each [`thread::Task`] whose last attempt has failed, the time since then.
-    failed: [Option<Stopwatch>; 5],
+    failed: [Option<Stopwatch>; thread::Task::ALL.len()],
     /// How often the index was found damaged, and how often it was replaced.
     counts: DamageCounts,
 }
@@ -387,6 +390,8 @@ impl Indexer {
         if let Err(error @ StoreError::Corrupt { .. }) = index.check_files(position, pace) {
             self.report_damage(&index, &error);
         }
+        // The check may have found a damaged summary.
+        self.wake();
     }
 
     /// Waits until the index is whole, or its rebuild has failed, or needs a block that has to come from a peer.

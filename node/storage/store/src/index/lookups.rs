@@ -4,15 +4,14 @@
 //! has the wanted id. The registry shares the family of the spenders: its keys look like outputs, and its values like
 //! spenders.
 
-use std::{collections::HashMap, hash::Hash, os::unix::fs::FileExt};
+use std::sync::Arc;
 
 use cairn_ledger::{
     block::Place,
-    cores::Cores,
     encoding::{DecodeError, Reader},
     ids::{Height, OutputReference, TransactionId},
     registry,
-    rules::{OutputRow, OutputState, Reads, View},
+    rules::{OutputRow, OutputState},
     state::StateHash,
 };
 
@@ -20,21 +19,34 @@ use super::{
     Index, ROWS, Tables,
     conversion::hashed_id,
     entry::{Entry, Family, id_key, mix, output_key},
+    file::{Wait, read_at},
+    memtable::Memtable,
     row::{Row, TransactionRow},
+    run::Run,
+    together::Files,
 };
 use crate::{
     Committed, Created, Located, Rows, StoreError,
     files::{corrupt, read_error},
-    pool::{self, AllCores},
 };
 
 /// Most rows take one read of this size.
 const FIRST_READ_BYTES: u64 = 320;
 
-/// The index at one height. Commits wait while it exists, so it is for short reads.
+/// The index at one height, or only its memtables, or only its files. Commits wait while a lookup with memtables exists,
+/// so it is for short reads.
+#[derive(Clone, Copy)]
 pub(super) struct Lookup<'a> {
     index: &'a Index,
-    tables: &'a Tables,
+    scope: Scope<'a>,
+    wait: Wait,
+}
+
+#[derive(Clone, Copy)]
+enum Scope<'a> {
+    Whole(&'a Tables),
+    Memtables(&'a Tables),
+    Files(&'a Files),
 }
 
 /// The transaction that has spent an output, or the value of an entry of the registry.
@@ -58,17 +70,65 @@ enum FirstRead {
     Longer(usize),
 }
 
-impl Lookup<'_> {
+impl<'a> Lookup<'a> {
+    pub(super) fn in_tables(index: &'a Index, tables: &'a Tables, wait: Wait) -> Self {
+        Self { index, scope: Scope::Whole(tables), wait }
+    }
+
+    pub(super) fn in_files(index: &'a Index, files: &'a Files) -> Self {
+        Self { index, scope: Scope::Files(files), wait: Wait::Allowed }
+    }
+
+    pub(super) fn without_files(self) -> Self {
+        let Scope::Whole(tables) = self.scope else { unreachable!("only a whole one is divided") };
+        Self { scope: Scope::Memtables(tables), ..self }
+    }
+
+    fn memtables(&self) -> impl Iterator<Item = &'a Memtable> + use<'a> {
+        let tables = match self.scope {
+            Scope::Whole(tables) | Scope::Memtables(tables) => Some(tables),
+            Scope::Files(_) => None,
+        };
+        tables.into_iter().flat_map(Tables::memtables)
+    }
+
+    fn runs(&self) -> &'a [Arc<Run>] {
+        match self.scope {
+            Scope::Whole(tables) => &tables.runs,
+            Scope::Memtables(_) => &[],
+            Scope::Files(files) => &files.runs,
+        }
+    }
+
+    /// The offset at which the rows of the memtables begin.
+    fn file_end(&self) -> u64 {
+        match self.scope {
+            Scope::Whole(tables) | Scope::Memtables(tables) => tables.file_end(),
+            Scope::Files(files) => files.row_bytes,
+        }
+    }
+
+    /// The row that the cache has for the key of an output, if it is within the scope.
+    fn cached_row(&self, key: u64) -> Option<u64> {
+        match self.scope {
+            Scope::Whole(tables) => tables.cache.get(key),
+            Scope::Memtables(tables) => tables.cache.get(key).filter(|row| *row >= self.file_end()),
+            Scope::Files(files) => {
+                files.cached.get(&key).copied().filter(|row| *row < self.file_end())
+            }
+        }
+    }
+
     /// The entries with a key, the newest row first. So the complete row of a fetched block comes before the row that a
     /// snapshot has left of the same transaction.
     fn entries(&self, family: Family, key: u64) -> Result<Vec<Entry>, StoreError> {
         let mut entries = Vec::new();
-        for memtable in self.tables.memtables() {
+        for memtable in self.memtables() {
             memtable.find(family, key, &mut entries);
         }
         let hash = mix(key, self.index.salt);
-        for run in &self.tables.runs {
-            run.find(family, key, hash, &mut entries)?;
+        for run in self.runs() {
+            run.find(family, key, hash, self.wait, &mut entries)?;
         }
         entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.row));
         Ok(entries)
@@ -82,16 +142,12 @@ impl Lookup<'_> {
         decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<T, StoreError> {
         let path = || self.index.directory.path.join(ROWS);
-        let memtable = self.tables.memtables().filter(|memtable| memtable.start <= offset).last();
+        let memtable = self.memtables().filter(|memtable| memtable.start <= offset).last();
         let decoded = if let Some(memtable) = memtable {
             decode(memtable.rows.get((offset - memtable.start) as usize..).unwrap_or_default())
         } else {
-            let file_end =
-                self.tables.memtables().map(|memtable| memtable.start).min().unwrap_or_default();
-            let mut bytes = vec![0; length.min(file_end - offset) as usize];
-            self.index
-                .rows
-                .read_exact_at(&mut bytes, offset)
+            let mut bytes = vec![0; length.min(self.file_end() - offset) as usize];
+            read_at(&self.index.rows, &mut bytes, offset, self.wait)
                 .map_err(|error| read_error(&path(), offset)(error))?;
             decode(&bytes)
         };
@@ -100,8 +156,6 @@ impl Lookup<'_> {
 
     /// The row at an offset, to which an entry with this key leads. A row without that key is damage.
     pub(super) fn row(&self, family: Family, key: u64, offset: u64) -> Result<Row, StoreError> {
-        #[cfg(test)]
-        self.index.row_reads.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let decode = |bytes: &[u8]| {
             let mut reader = Reader::new("row of the index", bytes);
             let row = Row::read(&mut reader)?;
@@ -115,6 +169,8 @@ impl Lookup<'_> {
                 FirstRead::Whole(decode(bytes)?)
             })
         })?;
+        #[cfg(test)]
+        self.index.row_reads.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         match first {
             FirstRead::Whole(row) => Ok(row),
             FirstRead::Longer(length) => self.decode_at(offset, length as u64, decode),
@@ -175,7 +231,7 @@ impl Lookup<'_> {
     /// An output, if the cache knows it as unspent. No spender is looked up, because [`Index::push`] removes each output
     /// from the cache when it is spent.
     fn cached(&self, at: &OutputReference) -> Result<Option<OutputRow>, StoreError> {
-        let Some(row) = self.tables.cache.get(output_key(at)) else { return Ok(None) };
+        let Some(row) = self.cached_row(output_key(at)) else { return Ok(None) };
         Ok(match self.row(Family::Transactions, id_key(&at.transaction), row)? {
             Row::Transaction(row) if row.id == at.transaction => row.output(at.index),
             // The cached output is of another transaction with the same key.
@@ -188,7 +244,7 @@ impl Lookup<'_> {
         Ok(self.transaction(&at.transaction)?.and_then(|(_, row)| row.output(at.index)))
     }
 
-    fn output(&self, at: &OutputReference) -> Result<OutputState, StoreError> {
+    pub(super) fn output(&self, at: &OutputReference) -> Result<OutputState, StoreError> {
         if let Some(row) = self.cached(at)? {
             return Ok(OutputState::Unspent(row));
         }
@@ -198,25 +254,6 @@ impl Lookup<'_> {
             None if registry::is_key(at) => OutputState::Unknown,
             None => self.output_row(at)?.map_or(OutputState::Unknown, OutputState::Unspent),
         })
-    }
-
-    fn view(&self, reads: &Reads) -> Result<View, StoreError> {
-        let outputs = look_up(&reads.outputs, |at| self.output(at))?;
-        // A transaction with an unspent output is committed, so it needs no further read.
-        let unspent = reads.outputs.iter().zip(outputs.iter().flatten());
-        let unspent = unspent.filter(|(_, output)| matches!(output, OutputState::Unspent(_)));
-        let mut committed: Vec<_> = unspent.map(|(at, _)| at.transaction).collect();
-        committed.sort_unstable();
-        let is_committed = |id: &TransactionId| {
-            Ok(committed.binary_search(id).is_ok() || self.transaction(id)?.is_some())
-        };
-        let ids = &reads.transactions;
-        let (outputs, transactions) = pool::join(
-            reads.outputs.len(),
-            || by_key(&reads.outputs, outputs),
-            || look_up(ids, is_committed).map(|shares| by_key(ids, shares)),
-        );
-        Ok(View { transactions: transactions?, outputs })
     }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
@@ -262,12 +299,7 @@ impl Lookup<'_> {
 impl Index {
     /// Runs reads that see one height. Commits wait meanwhile.
     pub(super) fn with_lookup<T>(&self, read: impl FnOnce(&Lookup<'_>) -> T) -> T {
-        read(&Lookup { index: self, tables: &self.tables.read() })
-    }
-
-    /// See [`crate::StoreReader::view`].
-    pub(crate) fn view(&self, reads: &Reads) -> Result<View, StoreError> {
-        self.with_lookup(|lookup| lookup.view(reads))
+        read(&Lookup::in_tables(self, &self.tables.read(), Wait::Allowed))
     }
 
     /// See [`crate::StoreReader::locate`].
@@ -280,7 +312,7 @@ impl Index {
         &self,
         outputs: &[OutputReference],
     ) -> Result<Vec<Option<OutputRow>>, StoreError> {
-        outputs.iter().map(|at| self.with_lookup(|lookup| lookup.output_row(at))).collect()
+        self.find_together(outputs, |lookup, at| lookup.output_row(at))
     }
 
     /// Whether a block up to a height has spent an output.
@@ -316,10 +348,9 @@ impl Index {
         for output in &rows.created {
             state.add(&output.at, &output.row);
         }
-        for (at, _) in &rows.spent {
-            let Some(row) = self.with_lookup(|lookup| lookup.output_row(at))? else {
-                return Ok(false);
-            };
+        let spent = self.find_together(&rows.spent, |lookup, (at, _)| lookup.output_row(at))?;
+        for ((at, _), row) in rows.spent.iter().zip(spent) {
+            let Some(row) = row else { return Ok(false) };
             state.remove(at, &row);
         }
         state.add_past_rows(|_| rows.sum());
@@ -360,21 +391,4 @@ fn rows_of_block(height: Height, stored: Vec<Row>) -> Rows {
         }
     }
     rows
-}
-
-/// Finds the value of each key on all cores. The values are in the order of the keys, one list for each share of the
-/// work.
-fn look_up<K: Sync, V: Send>(
-    keys: &[K],
-    find: impl Fn(&K) -> Result<V, StoreError> + Sync,
-) -> Result<Vec<Vec<V>>, StoreError> {
-    let find_all = |_, share: &[K]| share.iter().map(&find).collect::<Result<_, _>>();
-    AllCores.map(keys, find_all).into_iter().collect()
-}
-
-/// Maps each key to its value from [`look_up`].
-fn by_key<K: Copy + Eq + Hash, V>(keys: &[K], shares: Vec<Vec<V>>) -> HashMap<K, V> {
-    let mut values = HashMap::with_capacity(keys.len());
-    values.extend(keys.iter().copied().zip(shares.into_iter().flatten()));
-    values
 }

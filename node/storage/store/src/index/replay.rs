@@ -8,7 +8,7 @@ use cairn_ledger::{
     state::StateHash,
 };
 
-use super::{EncodedRows, Index};
+use super::{EncodedRows, Index, summaries::index_memory};
 use crate::{Rows, StoreError, files::corrupt};
 
 /// Where the replayed blocks come from.
@@ -60,6 +60,8 @@ impl Index {
             };
             *state = extended;
         }
+        // No thread of the index runs yet, and each spent output is looked up in all runs.
+        self.load_summaries(index_memory())?;
         // The block is added first, because it may spend its own outputs, which `apply_to_state` looks up.
         self.push(header, EncodedRows::encode(rows), None);
         if !self.apply_to_state(state, rows)? {

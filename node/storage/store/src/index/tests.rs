@@ -1,5 +1,7 @@
 //! The index against maps in memory. The contract tests of both stores check it with real blocks.
 
+pub(super) mod disk;
+mod large;
 mod unspent;
 
 use std::{collections::HashMap, path::PathBuf, thread, time::Duration};
@@ -150,7 +152,7 @@ fn answers_are_exact_in_memtables_and_in_merged_runs_also_when_keys_collide() {
         model.check(&index);
         index.check_files(&Default::default(), &Pace::at_once()).unwrap();
         assert!(
-            files_below(&index.directory.path).len() <= 2 + 4,
+            files_below(&index.directory.path).len() <= 2 + 4 + 1,
             "runs are merged, and then removed"
         );
     }
@@ -200,7 +202,7 @@ fn an_index_is_built_without_merges_that_the_disk_has_no_room_for() {
         Arc::get_mut(run).unwrap().info.bytes = 1 << 60;
     }
     index.flush_above(0).unwrap();
-    assert_eq!(index.runs_to_merge().len(), 4);
+    assert_eq!(index.runs_to_merge(writing::MergeBelow::ANY_SIZE).len(), 4);
     model.check(&index);
 }
 

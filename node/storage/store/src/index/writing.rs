@@ -3,7 +3,7 @@
 //! New rows go into the *active* memtable. A flush *freezes* that one, so that commits and reads go on while it is
 //! written. [`super`] describes the files.
 
-use std::{fs, mem, path::Path, sync::Arc};
+use std::{mem, sync::Arc};
 
 use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::{block::Header, ids::Height, state::StateHash};
@@ -14,7 +14,7 @@ use super::{
     entry::{Entries, Entry, FORWARDS, Family, key_bounds, merge_sorted},
     manifest::Manifest,
     memtable::Memtable,
-    run::{Run, RunWriter},
+    run::{Run, RunWriter, remove_run},
     write_synced,
 };
 use crate::{
@@ -34,6 +34,30 @@ const STEP_ENTRIES: usize = 64 * 1024;
 /// The error of a write to an index whose directory was replaced.
 pub(super) fn replaced_error() -> StoreError {
     StoreError::Unreachable("the query index was replaced".to_owned())
+}
+
+/// The error of long work that was told not to continue: because the process is about to end, a flush has failed, or the
+/// index must be rebuilt. The thread of the index does not log it.
+pub(super) fn cut_short() -> StoreError {
+    StoreError::Unreachable("the process is about to end".to_owned())
+}
+
+/// The size below which runs are merged. Small runs go on being merged during long work on large ones, because each
+/// run costs every lookup something.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct MergeBelow(u64);
+
+impl MergeBelow {
+    pub(super) const ANY_SIZE: Self = Self(u64::MAX);
+
+    /// The limit during work on these runs. It excludes them, and is halved with each level of such work.
+    pub(super) fn during<'a>(self, runs: impl IntoIterator<Item = &'a Run>) -> Self {
+        Self(runs.into_iter().map(|run| run.info.bytes / 2).fold(self.0, u64::min))
+    }
+
+    pub(super) fn admits(self, run: &Run) -> bool {
+        run.info.bytes < self.0
+    }
 }
 
 impl Index {
@@ -122,7 +146,7 @@ impl Index {
             .map_err(io_error("writing", &self.directory.path.join(ROWS)))?;
         let mut runs = self.tables.read().runs.clone();
         if !memtable.rows.is_empty() {
-            let writer = self.begin_run(saved)?;
+            let writer = self.begin_run(saved, &[])?;
             let path = writer.path.clone();
             let run = write_run(writer, |family| FamilyEntries {
                 filter_keys: memtable.count(family) as u64,
@@ -146,9 +170,13 @@ impl Index {
         Ok(())
     }
 
-    fn begin_run(&self, saved: &mut Manifest) -> Result<RunWriter, StoreError> {
+    fn begin_run(
+        &self,
+        saved: &mut Manifest,
+        merged: &[Arc<Run>],
+    ) -> Result<RunWriter, StoreError> {
         saved.last_run += 1;
-        RunWriter::create(&self.directory.path, saved.last_run, self.salt)
+        RunWriter::create(&self.directory.path, saved.last_run, self.salt, merged)
     }
 
     /// Replaces the manifest by `new`, with these runs. After an error the disk has either manifest,
@@ -168,8 +196,8 @@ impl Index {
     }
 
     /// The smallest runs that are due to be merged. It is empty if no merge is due.
-    pub(super) fn runs_to_merge(&self) -> Vec<Arc<Run>> {
-        due_for_merge(self.tables.read().runs.clone())
+    pub(super) fn runs_to_merge(&self, below: MergeBelow) -> Vec<Arc<Run>> {
+        due_for_merge(&self.tables.read().runs, below)
     }
 
     /// Merges runs into one. It calls `should_continue` from time to time, which may flush, and gives up if that
@@ -179,10 +207,11 @@ impl Index {
         runs: &[Arc<Run>],
         should_continue: &dyn Fn() -> bool,
     ) -> Result<(), StoreError> {
-        let bytes: u64 = runs.iter().map(|run| run.info.bytes).sum();
+        let bytes: u64 = runs.iter().map(|run| run.disk_bytes()).sum();
         check_room(&self.directory.path, RESERVE_BYTES + bytes)
             .map_err(io_error("merging", &self.directory.path))?;
-        let writer = self.begin_run(self.saved.lock().as_mut().ok_or_else(replaced_error)?)?;
+        let writer =
+            self.begin_run(self.saved.lock().as_mut().ok_or_else(replaced_error)?, runs)?;
         let path = writer.path.clone();
         let run = write_run(writer, |family| FamilyEntries {
             filter_keys: runs.iter().map(|run| run.count(family)).sum(),
@@ -195,7 +224,9 @@ impl Index {
         all.retain(|run| runs.iter().all(|merged| merged.info != run.info));
         all.push(run.inspect_err(|_| remove_run(&path))?);
         self.save(saved, saved.clone(), &all)?;
-        self.tables.write().runs = all;
+        let replaced = mem::replace(&mut self.tables.write().runs, all);
+        // Much memory may be freed here, for which commits must not wait.
+        drop(replaced);
         for merged in runs {
             remove_run(&merged.path);
         }
@@ -210,7 +241,7 @@ impl Index {
         }
         self.flush()?;
         loop {
-            let runs = self.runs_to_merge();
+            let runs = self.runs_to_merge(MergeBelow::ANY_SIZE);
             if runs.is_empty() {
                 return Ok(());
             }
@@ -223,12 +254,14 @@ impl Index {
 }
 
 /// The smallest [`RUNS_TOGETHER`] runs of about the same size, or none.
-pub(super) fn due_for_merge(mut runs: Vec<Arc<Run>>) -> Vec<Arc<Run>> {
+pub(super) fn due_for_merge(runs: &[Arc<Run>], below: MergeBelow) -> Vec<Arc<Run>> {
+    let mut runs: Vec<_> = runs.iter().filter(|run| below.admits(run)).collect();
     runs.sort_by_key(|run| run.info.bytes);
-    let size = |run: &Arc<Run>| run.info.bytes.max(RUN_BYTES_MIN);
+    let size = |run: &Run| run.info.bytes.max(RUN_BYTES_MIN);
     let are_similar =
-        |group: &&[Arc<Run>]| size(&group[RUNS_TOGETHER - 1]) < SIZE_RATIO_MAX * size(&group[0]);
-    runs.windows(RUNS_TOGETHER).find(are_similar).unwrap_or_default().to_vec()
+        |group: &&[&Arc<Run>]| size(group[RUNS_TOGETHER - 1]) < SIZE_RATIO_MAX * size(group[0]);
+    let due = runs.windows(RUNS_TOGETHER).find(are_similar).unwrap_or_default();
+    due.iter().map(|run| Arc::new(run.without_loaded())).collect()
 }
 
 /// All entries of a family in order. They end with an error once `should_continue` returns false.
@@ -241,13 +274,7 @@ pub(super) fn entries_to_merge<'a>(
         |run: &Arc<Run>| -> Entries<'a> { run.within(family, key_bounds(0..=u64::MAX), FORWARDS) };
     let entries = merge_sorted(runs.iter().map(all).collect(), FORWARDS).enumerate();
     Box::new(entries.map(move |(number, entry)| {
-        if number % STEP_ENTRIES != 0 || should_continue() {
-            entry
-        } else {
-            // The merge also ends if a flush has failed, or if the index must be rebuilt. The thread of the index logs
-            // no `Unreachable` of a merge, so this text is never shown.
-            Err(StoreError::Unreachable("the process is about to end".to_owned()))
-        }
+        if number % STEP_ENTRIES != 0 || should_continue() { entry } else { Err(cut_short()) }
     }))
 }
 
@@ -268,9 +295,4 @@ pub(super) fn write_run<E: Iterator<Item = Result<Entry, StoreError>>>(
         writer.add_family(filter_keys, entries)?;
     }
     writer.finish().map(Arc::new)
-}
-
-/// Removes the file of a run. It ignores errors: the next start removes each run that the manifest does not name.
-pub(super) fn remove_run(run: &Path) {
-    let _ = fs::remove_file(run);
 }

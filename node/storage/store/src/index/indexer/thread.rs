@@ -13,7 +13,7 @@ use super::{Indexer, Work};
 use crate::{
     BackupCursor, Problem, Rows, StoreError,
     files::{BUILD_RESERVE_BYTES, corrupt, io_error},
-    index::{EncodedRows, Index},
+    index::{EncodedRows, Index, run::Run, summaries::index_memory, writing::MergeBelow},
     progress_log::ProgressLog,
     rows::ParsedBlock,
     threads::lower_priority,
@@ -23,6 +23,8 @@ use crate::{
 const FAILURES_MAX: usize = 3;
 /// The number of blocks that are read before other tasks get their turn.
 const STEP_BLOCKS: u64 = 32;
+/// During long work, so many merges of smaller runs follow a flush. Fewer than one is needed on average.
+const MERGES_PER_FLUSH: usize = 2;
 /// How often the thread looks whether a task that has failed is due again.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -34,22 +36,44 @@ pub(super) enum Task {
     Renew,
     /// Read the blocks that the index in use lacks below the tip.
     CatchUp,
+    /// Load or drop a part of a summary.
+    Load,
     Merge,
+    /// Make a summary that is missing or damaged.
+    Summarize,
     /// Advance, save and merge the lists of unspent outputs.
     ListUnspent,
 }
 
 impl Task {
-    const ALL: [Self; 5] =
-        [Self::Flush, Self::Renew, Self::CatchUp, Self::Merge, Self::ListUnspent];
+    pub(super) const ALL: [Self; 7] = [
+        Self::Flush,
+        Self::Renew,
+        Self::CatchUp,
+        Self::Load,
+        Self::Merge,
+        Self::Summarize,
+        Self::ListUnspent,
+    ];
 
     /// The pause after the task has failed.
     fn retry_after(self) -> Duration {
         match self {
-            Self::Flush | Self::CatchUp => PAUSE,
-            Self::Renew | Self::Merge | Self::ListUnspent => 60 * PAUSE,
+            Self::Flush | Self::CatchUp | Self::Load => PAUSE,
+            Self::Renew | Self::Merge | Self::Summarize | Self::ListUnspent => 60 * PAUSE,
         }
     }
+}
+
+/// The runs that may be merged during long work on other runs.
+#[derive(Clone, Copy)]
+struct Mergeable {
+    index: MergeBelow,
+    lists: MergeBelow,
+}
+
+impl Mergeable {
+    const ALL: Self = Self { index: MergeBelow::ANY_SIZE, lists: MergeBelow::ANY_SIZE };
 }
 
 /// The index that replaces a damaged one.
@@ -78,7 +102,9 @@ impl Indexer {
                 Task::Flush => self.flush_with_lists(&index),
                 Task::Renew => self.renew(&mut renewal),
                 Task::CatchUp => self.catch_up(STEP_BLOCKS),
-                Task::Merge => index.merge(&index.runs_to_merge(), &|| self.do_urgent_work()),
+                Task::Load => index.load_summaries(index_memory()).map(drop),
+                Task::Merge => self.merge(&index, Mergeable::ALL),
+                Task::Summarize => self.summarize(&index),
                 Task::ListUnspent => self.maintain_lists(&index),
             };
             let had_failed = self.work.lock().failed[task as usize].is_some();
@@ -146,7 +172,9 @@ impl Indexer {
             // wait for that.
             _ if work.renewal.is_some() => false,
             Task::CatchUp => next <= head.tip.height && !self.blocks.lacks(next),
-            Task::Merge => !head.index.runs_to_merge().is_empty(),
+            Task::Load => head.index.next_load(index_memory()).is_some(),
+            Task::Merge => !head.index.runs_to_merge(MergeBelow::ANY_SIZE).is_empty(),
+            Task::Summarize => head.index.run_without_summary().is_some(),
             // The lists wait until the index has reached the tip.
             Task::ListUnspent => next > head.tip.height && head.index.unspent.has_work(),
         }
@@ -154,13 +182,50 @@ impl Indexer {
 
     /// Whether the thread is rebuilding the index, and can go on now.
     pub(super) fn is_repairing(&self, work: &Work) -> bool {
-        !work.has_ended() && (self.is_due(Task::Renew, work) || self.is_due(Task::CatchUp, work))
+        let has_damaged_summary =
+            || self.index().tables.read().runs.iter().any(|run| run.has_damaged_summary());
+        !work.has_ended()
+            && (self.is_due(Task::Renew, work)
+                || self.is_due(Task::CatchUp, work)
+                || (self.is_due(Task::Summarize, work) && has_damaged_summary()))
     }
 
-    /// Flushes the index and advances the lists of unspent outputs during a long merge, so that commits and reads do
-    /// not wait for its end. Returns whether the merge may continue: it gives way to a failed flush, to a renewal, and
-    /// to the end of the process.
-    fn do_urgent_work(&self) -> bool {
+    /// Merges the smallest runs that are due, if there are any.
+    fn merge(&self, index: &Index, mergeable: Mergeable) -> Result<(), StoreError> {
+        let runs = index.runs_to_merge(mergeable.index);
+        if runs.is_empty() {
+            return Ok(());
+        }
+        let below = mergeable.index.during(runs.iter().map(Arc::as_ref));
+        index.merge(&runs, &|| self.do_urgent_work(Mergeable { index: below, ..mergeable }))
+    }
+
+    fn summarize(&self, index: &Index) -> Result<(), StoreError> {
+        let Some(run) = index.run_without_summary() else { return Ok(()) };
+        let below = MergeBelow::ANY_SIZE.during([&run]);
+        let mergeable = Mergeable { index: below, ..Mergeable::ALL };
+        index.add_summary(&run, &|| self.do_urgent_work(mergeable))?;
+        if run.has_damaged_summary() {
+            self.report_new_summary(&run);
+        } else if index.run_without_summary().is_none() {
+            tracing::info!(target: "cairn_node::store::index", "the summaries of the index are complete");
+        }
+        Ok(())
+    }
+
+    fn report_new_summary(&self, run: &Run) {
+        let path = run.summary_path();
+        let why = "a part of it cannot be read";
+        tracing::warn!(target: "cairn_node::store::index", path = %path.display(), why, "a file is damaged or missing: it is made again");
+        self.findings.add(Problem::DamagedIndexFile, &path, why);
+        let counts = &mut self.work.lock().counts;
+        counts.damaged += 1;
+        counts.repaired += 1;
+    }
+
+    /// Does the short tasks during a long merge, so that commits and reads do not wait for its end. Returns whether the
+    /// merge may continue: it gives way to a failed flush, to a renewal, and to the end of the process.
+    fn do_urgent_work(&self, mergeable: Mergeable) -> bool {
         let is_due = |task| self.is_due(task, &self.work.lock());
         let needs_flush = is_due(Task::Flush);
         let needs_renewal = is_due(Task::Renew);
@@ -172,6 +237,17 @@ impl Indexer {
         }
         if needs_flush && self.flush_with_lists(&index).is_err() {
             return false;
+        }
+        if is_due(Task::Load) {
+            let _ = index.load_summaries(index_memory());
+        }
+        // Only a flush makes a further merge due. So one that fails is not repeated at each step.
+        if needs_flush {
+            let while_lists = |lists| self.do_urgent_work(Mergeable { lists, ..mergeable });
+            for _ in 0..MERGES_PER_FLUSH {
+                let _ = self.merge(&index, mergeable);
+                let _ = index.merge_lists(mergeable.lists, &while_lists);
+            }
         }
         !needs_renewal && self.check_running().is_ok()
     }
@@ -195,7 +271,9 @@ impl Indexer {
             self.flush(index)?;
             index.save_lists(&unsaved)?;
         }
-        index.merge_lists(&|| self.do_urgent_work())
+        let while_lists = |lists| self.do_urgent_work(Mergeable { lists, ..Mergeable::ALL });
+        index.merge_lists(MergeBelow::ANY_SIZE, &while_lists)?;
+        index.summarize_lists(&while_lists)
     }
 
     /// Logs the error of a task, and begins a repair if it needs one. `had_failed` says whether its previous attempt
@@ -225,7 +303,7 @@ impl Indexer {
                 self.findings.add(Problem::IndexWithoutSpace, path, error);
             }
             (_, StoreError::Corrupt { .. }) => self.report_damage(index, error),
-            (Task::CatchUp | Task::Merge | Task::ListUnspent, _) => {
+            (Task::CatchUp | Task::Load | Task::Merge | Task::Summarize | Task::ListUnspent, _) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be written: tries again");
                 self.findings.add(Problem::IndexWriteFailed, path, error);
             }

@@ -76,7 +76,7 @@ fn save(index: &Index) {
     let unsaved = index.copy_lists();
     index.flush().unwrap();
     index.save_lists(&unsaved).unwrap();
-    index.merge_lists(&|| true).unwrap();
+    index.merge_lists(writing::MergeBelow::ANY_SIZE, &|_| true).unwrap();
 }
 
 /// The number of outputs in the first page of a list, and of the rows that were read for it.

@@ -189,9 +189,12 @@ impl Index {
             }
         }
         spent.sort_unstable();
-        for outputs in spent.chunk_by(|a, b| a.transaction == b.transaction) {
-            let transaction =
-                self.with_lookup(|lookup| lookup.transaction(&outputs[0].transaction))?;
+        let by_transaction: Vec<_> =
+            spent.chunk_by(|a, b| a.transaction == b.transaction).collect();
+        let transactions = self.find_together(&by_transaction, |lookup, outputs| {
+            lookup.transaction(&outputs[0].transaction)
+        })?;
+        for (outputs, transaction) in by_transaction.into_iter().zip(transactions) {
             let (place, row) = transaction.ok_or_else(mismatch)?;
             for at in outputs {
                 let output = row.output_at(at.index).ok_or_else(mismatch)?;

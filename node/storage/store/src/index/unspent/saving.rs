@@ -30,9 +30,10 @@ use crate::{
         Index,
         entry::{Entries, Entry},
         manifest::{self, FILE},
-        run::{self, Run, RunInfo, RunWriter},
+        run::{self, Run, RunInfo, RunWriter, remove_run},
+        summaries::{replace_run, smallest_without_summary},
         writing::{
-            FamilyEntries, due_for_merge, entries_to_merge, remove_run, replaced_error, write_run,
+            FamilyEntries, MergeBelow, due_for_merge, entries_to_merge, replaced_error, write_run,
         },
     },
 };
@@ -148,7 +149,7 @@ impl Index {
         check_room(&self.directory.path, reserve)
             .map_err(io_error("writing", &self.directory.path))?;
         let entries = Box::new(unsaved.entries.iter().copied().map(Ok));
-        let run = self.write_list_run(unsaved.salt, entries)?;
+        let run = self.write_list_run(unsaved.salt, entries, &[])?;
         {
             let lists = &mut *self.unspent.lists.write();
             // The lists were discarded meanwhile, and are being built again.
@@ -172,18 +173,37 @@ impl Index {
         self.write_lists_manifest()
     }
 
-    /// Merges the runs of the lists that are due. `should_continue` is as in [`Self::merge`].
+    /// Makes one summary that a run of the lists lacks. `should_continue` is as in [`Self::merge_lists`].
+    pub(in crate::index) fn summarize_lists(
+        &self,
+        should_continue: &dyn Fn(MergeBelow) -> bool,
+    ) -> Result<(), StoreError> {
+        let Some(run) = smallest_without_summary(&self.unspent.lists.read().runs) else {
+            return Ok(());
+        };
+        self.unspent.request_work();
+        let below = MergeBelow::ANY_SIZE.during([&run]);
+        let summarized = self.summarize(&run, &|| should_continue(below));
+        if let Some(copy) = self.unless_lists_are_damaged(summarized)? {
+            replace_run(&mut self.unspent.lists.write().runs, copy);
+        }
+        Ok(())
+    }
+
+    /// Merges the runs of the lists that are due. `should_continue` is as in [`Self::merge`], and is told which runs
+    /// of the lists it may merge meanwhile.
     pub(in crate::index) fn merge_lists(
         &self,
-        should_continue: &dyn Fn() -> bool,
+        below: MergeBelow,
+        should_continue: &dyn Fn(MergeBelow) -> bool,
     ) -> Result<(), StoreError> {
         let lists = self.unspent.lists.read();
         let salt = lists.salt;
-        let runs = if self.passes_too_much(&lists) {
+        let runs = if below == MergeBelow::ANY_SIZE && self.passes_too_much(&lists) {
             self.unspent.passed.store(0, Relaxed);
             lists.runs.clone()
         } else {
-            due_for_merge(lists.runs.clone())
+            due_for_merge(&lists.runs, below)
         };
         drop(lists);
         if runs.len() < 2 {
@@ -191,12 +211,14 @@ impl Index {
         }
         // Other runs may be due afterwards, and a merge that fails is repeated.
         self.unspent.request_work();
-        let bytes: u64 = runs.iter().map(|run| run.info.bytes).sum();
+        let bytes: u64 = runs.iter().map(|run| run.disk_bytes()).sum();
         check_room(&self.directory.path, RESERVE_BYTES + bytes)
             .map_err(io_error("merging", &self.directory.path))?;
         let pairs = AtomicU64::new(0);
-        let entries = without_pairs(entries_to_merge(&runs, SECTION, should_continue), &pairs);
-        let written = self.write_list_run(salt, entries);
+        let below = below.during(runs.iter().map(Arc::as_ref));
+        let should_continue = || should_continue(below);
+        let entries = without_pairs(entries_to_merge(&runs, SECTION, &should_continue), &pairs);
+        let written = self.write_list_run(salt, entries, &runs);
         let Some(run) = self.unless_lists_are_damaged(written)? else { return Ok(()) };
         {
             let lists = &mut *self.unspent.lists.write();
@@ -215,7 +237,12 @@ impl Index {
         Ok(())
     }
 
-    fn write_list_run(&self, salt: u64, entries: Entries<'_>) -> Result<Arc<Run>, StoreError> {
+    fn write_list_run(
+        &self,
+        salt: u64,
+        entries: Entries<'_>,
+        merged: &[Arc<Run>],
+    ) -> Result<Arc<Run>, StoreError> {
         let directory = self.lists_directory();
         let number = {
             let mut lists = self.unspent.lists.write();
@@ -228,7 +255,7 @@ impl Index {
             if !directory.exists() {
                 fs::create_dir(&directory).map_err(io_error("making", &directory))?;
             }
-            RunWriter::create(&directory, number, salt)?
+            RunWriter::create(&directory, number, salt, merged)?
         };
         let path = writer.path.clone();
         let mut entries = Some(entries);

@@ -1,0 +1,83 @@
+//! Reads a run and its summary from the disk, and compares them with their checksums.
+
+use cairn_base::files::open_uncached;
+use xxhash_rust::xxh3::Xxh3;
+
+use super::{
+    Guide, Run,
+    page::PAGE_BYTES,
+    scan::{PAGES_TOGETHER, Pages},
+    summary::{GROUP_BYTES, Summary},
+};
+use crate::{
+    StoreError,
+    files::{corrupt, read_error},
+    index::{
+        entry::position_bounds,
+        file::{Wait, read_at},
+    },
+};
+
+impl Run {
+    /// Checks the pages from one on, and then the footer and the summary. `has_read` is as in
+    /// [`crate::index::row::check`], with pages for offsets.
+    ///
+    /// # Errors
+    /// When the run is damaged. Damage to its summary only sets [`Run::has_damaged_summary`].
+    pub(in crate::index) fn check(
+        &self,
+        first_page: u64,
+        has_read: &dyn Fn(u64, u64) -> bool,
+    ) -> Result<(), StoreError> {
+        // The file is opened again, because it may have been removed or replaced.
+        let file = open_uncached(&self.path).map_err(read_error(&self.path, 0))?;
+        let run = Self { file: file.into(), ..self.without_loaded() };
+        // The read of a page verifies its checksum. No entry is needed, and these bounds end the decoding early.
+        let few_entries = position_bounds(0, 0..=0);
+        let mut pages = Pages::scan(first_page..self.info.pages);
+        let mut reached = first_page;
+        while pages.read_next(&run, &few_entries, &mut Vec::new())? {
+            reached += 1;
+            if !has_read(reached, PAGE_BYTES as u64) {
+                return Ok(());
+            }
+        }
+        let has_read = |bytes| has_read(self.info.pages, bytes);
+        if run.check_footer(&has_read)?
+            && let Guide::Summary(summary) = &self.guide
+            && !self.is_summary_intact(&has_read)
+        {
+            summary.note_damage();
+        }
+        Ok(())
+    }
+
+    /// Returns whether `has_read` has let it end.
+    fn check_footer(&self, has_read: &dyn Fn(u64) -> bool) -> Result<bool, StoreError> {
+        let piece_bytes = PAGES_TOGETHER * PAGE_BYTES as u64;
+        let mut hasher = Xxh3::with_seed(self.salt);
+        for at in (self.info.footer_at()..self.info.bytes).step_by(piece_bytes as usize) {
+            let mut piece = vec![0; piece_bytes.min(self.info.bytes - at) as usize];
+            read_at(&self.file, &mut piece, at, Wait::Allowed)
+                .map_err(read_error(&self.path, at))?;
+            hasher.update(&piece);
+            if !has_read(piece.len() as u64) {
+                return Ok(false);
+            }
+        }
+        if hasher.digest() != self.info.checksum {
+            return Err(corrupt(&self.path, self.info.footer_at(), "its checksum does not match"));
+        }
+        Ok(true)
+    }
+
+    fn is_summary_intact(&self, has_read: &dyn Fn(u64) -> bool) -> bool {
+        // This drops the file from the page cache. A missing file is found below.
+        let _ = open_uncached(&self.summary_path());
+        let Some((_, summary)) = Summary::open(&self.path, self.info, self.seed()) else {
+            return false;
+        };
+        let mut groups = (0..summary.groups()).take_while(|_| has_read(GROUP_BYTES));
+        groups.all(|group| summary.read_group(group).is_ok())
+    }
+}

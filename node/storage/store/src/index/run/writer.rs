@@ -1,0 +1,200 @@
+//! Writes a run, and the summary of a large one.
+
+use std::{
+    fs::File,
+    io, mem,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use xxhash_rust::xxh3::Xxh3;
+
+use super::{
+    Guide, LARGE_PAGES, Run, RunInfo, Section, fence,
+    footer::{self, FamilyFooter},
+    page::OpenPage,
+    path_of, seed_of,
+    summary::SummaryWriter,
+};
+use crate::{
+    StoreError,
+    files::io_error,
+    index::{
+        PIECE_BYTES,
+        entry::{Entry, Family, mix},
+        filter, write_synced,
+    },
+};
+
+/// A new file, which is written and synced in pieces.
+pub(super) struct Appender {
+    file: File,
+    written: u64,
+    unwritten: Vec<u8>,
+}
+
+impl Appender {
+    pub(super) fn create(path: &Path) -> io::Result<Self> {
+        let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
+        Ok(Self { file, written: 0, unwritten: Vec::new() })
+    }
+
+    pub(super) fn length(&self) -> u64 {
+        self.written + self.unwritten.len() as u64
+    }
+
+    pub(super) fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.unwritten.extend_from_slice(bytes);
+        if self.unwritten.len() >= PIECE_BYTES { self.write() } else { Ok(()) }
+    }
+
+    fn write(&mut self) -> io::Result<()> {
+        write_synced(&self.file, &self.unwritten, self.written)?;
+        self.written = self.length();
+        self.unwritten.clear();
+        Ok(())
+    }
+
+    pub(super) fn finish(mut self) -> io::Result<File> {
+        self.write()?;
+        Ok(self.file)
+    }
+}
+
+/// Where the fences and filters go while the pages are written.
+enum GuideWriter {
+    Footer(Vec<FamilyFooter>),
+    Summary(SummaryWriter),
+}
+
+/// Writes a run, one family after the other.
+pub(in crate::index) struct RunWriter {
+    number: u64,
+    pub(in crate::index) path: PathBuf,
+    file: Appender,
+    salt: u64,
+    sections: Vec<Section>,
+    guide: GuideWriter,
+    /// The number of pages that have ended.
+    pages: u64,
+}
+
+impl RunWriter {
+    /// Begins a run. It gets a summary if the runs that are merged into it have many pages together.
+    pub(in crate::index) fn create(
+        directory: &Path,
+        number: u64,
+        salt: u64,
+        merged: &[Arc<Run>],
+    ) -> Result<Self, StoreError> {
+        let path = path_of(directory, number);
+        let file = Appender::create(&path).map_err(io_error("making", &path))?;
+        let guide = if merged.iter().map(|run| run.info.pages).sum::<u64>() > *LARGE_PAGES {
+            GuideWriter::Summary(SummaryWriter::create(&path, seed_of(number, salt))?)
+        } else {
+            GuideWriter::Footer(Vec::new())
+        };
+        Ok(Self { number, path, file, salt, sections: Vec::new(), guide, pages: 0 })
+    }
+
+    /// Writes the next family from sorted entries. A filter in the footer is made for `count` keys.
+    pub(in crate::index) fn add_family(
+        &mut self,
+        count: u64,
+        entries: impl Iterator<Item = Result<Entry, StoreError>>,
+    ) -> Result<(), StoreError> {
+        let path = self.path.clone();
+        let failed = io_error("writing", &path);
+        let has_filter = Family::ALL[self.sections.len()].has_point_lookups();
+        let mut footer = FamilyFooter::default();
+        if has_filter && matches!(self.guide, GuideWriter::Footer(_)) {
+            footer.filter = filter::for_keys(count);
+        }
+        let first_page = self.pages;
+        let mut added = 0;
+        let mut page = OpenPage::new();
+        for entry in entries {
+            let entry = entry?;
+            if page.is_full() {
+                self.end_page(mem::replace(&mut page, OpenPage::new())).map_err(&failed)?;
+            }
+            let hash = mix(entry.key, self.salt);
+            match &mut self.guide {
+                GuideWriter::Footer(_) => {
+                    if page.is_empty() {
+                        footer.fences.push(fence::of(entry.sort_key()));
+                    }
+                    filter::add(&mut footer.filter, hash);
+                }
+                GuideWriter::Summary(summary) => {
+                    if page.is_empty() {
+                        summary.begin_page(entry.sort_key()).map_err(&failed)?;
+                    }
+                    summary.add_key(hash);
+                }
+            }
+            page.add(entry);
+            added += 1;
+        }
+        if !page.is_empty() {
+            self.end_page(page).map_err(&failed)?;
+        }
+        let section = Section::after(&self.sections, added, self.pages - first_page);
+        match &mut self.guide {
+            GuideWriter::Footer(footers) => {
+                assert_eq!(footer.fences.len() as u64, section.pages, "each page has a fence");
+                footer.fences.shrink_to_fit();
+                footers.push(footer);
+            }
+            GuideWriter::Summary(summary) => summary.end_family().map_err(&failed)?,
+        }
+        self.sections.push(section);
+        Ok(())
+    }
+
+    fn end_page(&mut self, page: OpenPage) -> io::Result<()> {
+        self.file.append(&page.finish(seed_of(self.number, self.salt), self.pages))?;
+        self.pages += 1;
+        Ok(())
+    }
+
+    /// Ends and syncs the files.
+    pub(in crate::index) fn finish(self) -> Result<Run, StoreError> {
+        let path = self.path.clone();
+        self.write_footer().map_err(io_error("writing", &path))
+    }
+
+    fn write_footer(self) -> io::Result<Run> {
+        let Self { number, path, mut file, salt, sections, guide, pages } = self;
+        assert_eq!(sections.len(), Family::ALL.len(), "a run has a section for each family");
+        let guide = match guide {
+            GuideWriter::Footer(footers) => Guide::Footer(footers.into()),
+            GuideWriter::Summary(summary) => Guide::Summary(summary.finish()?),
+        };
+        let mut hasher = Xxh3::with_seed(salt);
+        let mut append = |bytes: &[u8]| {
+            hasher.update(bytes);
+            file.append(bytes)
+        };
+        for (family, section) in Family::ALL.into_iter().zip(&sections) {
+            append(&footer::before_fences(section))?;
+            match &guide {
+                Guide::Footer(footers) => {
+                    let FamilyFooter { fences, filter } = &footers[family as usize];
+                    append(fences.as_flattened())?;
+                    append(&footer::after_fences(filter))?;
+                }
+                Guide::Summary(summary) => {
+                    summary.for_fences(family, |fences| append(fences.as_flattened()))?;
+                    append(&footer::after_fences(&[]))?;
+                }
+            }
+        }
+        let info = RunInfo { number, bytes: file.length(), pages, checksum: hasher.digest() };
+        let file = Arc::new(file.finish()?);
+        if let Guide::Summary(summary) = &guide {
+            summary.write_head(&sections, info.checksum)?;
+        }
+        Ok(Run { info, path, file, salt, sections, guide })
+    }
+}
