@@ -7,8 +7,9 @@ use std::{
 
 use cairn_base::clock;
 use cairn_ledger::{
-    class::Class,
+    class::{Class, UniqueField},
     idempotency::IdempotencyKey,
+    json::Value,
     register::{RegisterTerms, Unchanged},
     terms::{File, Subject, Terms},
     transaction::build,
@@ -23,6 +24,7 @@ use crate::{
     outbox::{Content, Template},
     sealing::{Salting, Versions},
     sending::{checked_metadata, has_members},
+    terms::{text_of, value_of},
     writes::Term,
 };
 
@@ -135,7 +137,8 @@ impl Create {
         self.idempotency_key.is_some()
     }
 
-    /// Makes the same asset from the same fields each time. Otherwise each call makes a new one.
+    /// Makes the same asset from the same fields each time. Otherwise each call makes a new one. A deleted record is
+    /// created again, unless it was erased, or its authority has withdrawn or reassigned it.
     pub fn deterministic(self) -> Self {
         Self { is_deterministic: true, ..self }
     }
@@ -171,7 +174,7 @@ impl Client {
                 .register_terms()
                 .is_some_and(|it| it.revision_number().is_some());
             if is_record && !asset.has_idempotency_key() && self.may_return(&earlier.sent.id)? {
-                return self.create_again(asset, issuer, earlier.sent.id);
+                return self.create_again(&creation, issuer, earlier.sent);
             }
             return Ok(earlier.sent);
         }
@@ -194,25 +197,38 @@ impl Client {
     /// Creates a deterministic record whose earlier runs were deleted.
     fn create_again(
         &self,
-        record: &Create,
+        creation: &Creation<'_>,
         issuer: &SigningKey,
-        mut deleted: TransactionId,
+        mut deleted: Sent,
     ) -> Result<Sent> {
+        let is_withdrawn = creation.has_withdrawn_value(self)?;
         loop {
-            let sent = self.create(
-                &record.clone().idempotency_key(format!("the record after {deleted}")),
-                issuer,
-            )?;
+            let name = format!("the record after {}", deleted.id);
+            if is_withdrawn && !self.has_used(issuer.public(), &name)? {
+                return Ok(deleted);
+            }
+            let sent = self.create(&creation.asset.clone().idempotency_key(name), issuer)?;
             if !sent.resubmitted || !sent.is_committed || !self.may_return(&sent.id)? {
                 return Ok(sent);
             }
-            deleted = sent.id;
+            deleted = sent;
         }
     }
 
-    /// Whether a record is deleted, and the ledger still has its first data. Erased data is never written again.
+    /// Whether a record is deleted, the ledger still has its first data, and its authority has neither withdrawn nor
+    /// reassigned it. Erased data is never written again, and a repetition never undoes an act of the authority.
     fn may_return(&self, record: &TransactionId) -> Result<bool> {
-        Ok(self.standing(record)?.deleted && self.transaction(record)?.mark().is_none())
+        if !self.standing(record)?.deleted || self.transaction(record)?.mark().is_some() {
+            return Ok(false);
+        }
+        for step in self.history(record).items() {
+            let Some(metadata) = step?.metadata else { continue };
+            let metadata = value_of("metadata", metadata.get())?;
+            if metadata.get("$cairn").is_some_and(|terms| terms.get("authority").is_some()) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Signs a new asset and does not send it. Terms, seals and an idempotency key need a validator. If none answers,
@@ -294,6 +310,17 @@ impl Client {
         let name = origin.class.ok_or(TermsError::NoClass(id))?.name;
         Ok(Some(Class { unique: Vec::new(), ..self.newest_class(&name)? }))
     }
+}
+
+/// The value of a unique field as the API takes it. `None` if the data lacks it.
+fn unique_value(field: UniqueField<'_>, data: &Value<'_>) -> Option<String> {
+    field.form(data).ok()??;
+    let parts = field.paths().map(|path| path.split('.').try_fold(data, Value::get).cloned());
+    let parts: Vec<_> = parts.collect::<Option<_>>()?;
+    Some(match &parts[..] {
+        [only] => only.as_str().map_or_else(|| text_of(only), str::to_owned),
+        _ => text_of(&Value::Array(parts)),
+    })
 }
 
 /// What creations that are sent together read only once.
@@ -425,6 +452,24 @@ impl<'a> Creation<'a> {
             made.derived = Some(derived);
         }
         Ok(made)
+    }
+
+    /// Whether the authority has withdrawn the last record that had one of its unique values.
+    fn has_withdrawn_value(&self, client: &Client) -> Result<bool> {
+        let Some(class) = &self.class else { return Ok(false) };
+        let compare = client.listed_rules(class)?.compare;
+        let data = value_of("data", &self.asset.data)?;
+        for name in &class.unique {
+            let Some(value) = unique_value(UniqueField::new(name, compare), &data) else {
+                continue;
+            };
+            for former in client.former_records(&class.name, name, &[value], 1)?.iter().flatten() {
+                if client.record(former)?.withdrawn {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Saves a later write the read of this CREATE.

@@ -4,7 +4,7 @@ use cairn_base::{clock, exit::Failure};
 use cairn_client::Create;
 use clap::Args;
 
-use super::{Delivery, json_text, recipient::Recipient, signers, writing::Details};
+use super::{Delivery, json_text, recipient::Recipient, signers, stops, writing::Details};
 use crate::{
     console::print::Printed,
     context::{
@@ -72,6 +72,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     };
     let asset = if arguments.idempotent { asset.deterministic() } else { asset };
     let printed = delivery.create(&ledgers, asset, details.until, issuer)?;
+    if rules.authority.is_some() || rules.records {
+        note_stop(&ledgers, &printed);
+    }
     if let Some(field) = &rules.expires_field
         && let Some(since_ms) = expired_since(&ledgers, &printed)
     {
@@ -81,6 +84,23 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         );
     }
     Ok(printed)
+}
+
+/// Says what has ended or stops the asset of an earlier run. An error must not hide the result.
+fn note_stop(ledgers: &Ledgers, created: &Printed) {
+    let earlier = created.json.as_ref().filter(|result| result["resubmitted"] == true);
+    let Some(Ok(asset)) = earlier.and_then(|result| result["asset_id"].as_str()).map(str::parse)
+    else {
+        return;
+    };
+    let Ok(state) = ledgers.asset_state(&asset) else { return };
+    let words = stops::words(&state);
+    if !words.is_empty() {
+        note!(
+            "warning: nothing was written: an earlier run has created the asset, which is {} now",
+            words.join(" and ")
+        );
+    }
 }
 
 /// When the asset that was just committed has expired, if it has. An error must not hide that it was created.

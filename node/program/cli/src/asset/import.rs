@@ -25,6 +25,7 @@ use self::{
 use super::{
     recipient::Recipient,
     signers,
+    stops::Stops,
     table::{self, Faults, TableFlags},
 };
 use crate::{
@@ -132,6 +133,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let key = key.unwrap_or_else(|| SigningKey::from_seed([1; 32]));
     let rules = class.as_ref().map(|it| it.register.clone()).unwrap_or_default();
     let is_of_records = rules.records;
+    let has_authority = rules.authority.is_some();
     let mut issuer = Issuer::new(key, rules, arguments)?;
     protect(&mut issuer, (&plan, arguments), class.as_ref(), client)?;
     let terms = terms_of(class.as_ref(), client)?;
@@ -144,6 +146,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     };
     let rows = checked_rows(&plan, &survey, arguments)?;
     check_unchanged(&rows, is_of_records, arguments, context)?;
+    if let Some(client) = client.filter(|_| has_authority) {
+        note_stopped(&rows, client);
+    }
     let Some(client) = client.filter(|_| !dry_run) else {
         let missing = rows.iter().filter(|(_, existing)| existing.is_none());
         let new = new.then(|| missing.map(|(draft, _)| draft.asset).collect());
@@ -219,6 +224,25 @@ fn checked_rows<'p>(
         former::skip_ended(&mut rows, class, client.library())?;
     }
     Ok(rows)
+}
+
+/// Names the rows whose assets the authority has withdrawn or frozen. An error must not stop the other rows.
+fn note_stopped(rows: &[Surveyed<'_>], client: &Client) {
+    let mut stops = Stops::on(client);
+    let mut numbers = Vec::new();
+    for (draft, existing) in rows {
+        let Some(Existing { id, skipped: None, .. }) = existing else { continue };
+        let Ok(words) = stops.of(id) else { break };
+        if words.contains(&"withdrawn") || words.contains(&"frozen") {
+            numbers.push(draft.asset.row);
+        }
+    }
+    if !numbers.is_empty() {
+        note!(
+            "warning: {}: the authority has withdrawn or frozen the asset, and it is not written again",
+            named_rows(&numbers)
+        );
+    }
 }
 
 /// Prints the rows that differ from their assets and fails, unless they are to be skipped.

@@ -39,6 +39,14 @@ impl Ledgers {
         self.ask_about(asset, cairn_client::Client::standing)
     }
 
+    /// What has ended or stops an asset.
+    pub(crate) fn asset_state(
+        &self,
+        asset: &TransactionId,
+    ) -> Result<cairn_client::api::registers::AssetState, Failure> {
+        self.ask_about(asset, cairn_client::Client::asset_state)
+    }
+
     /// The decimals in which a person types amounts of a new asset.
     pub(crate) fn class_decimals(&self, class: Option<&str>) -> Result<Decimals, Failure> {
         Ok(self.class_rules(class)?.decimals)
