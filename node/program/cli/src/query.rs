@@ -73,8 +73,8 @@ pub(super) struct Selection {
     /// The state at this height
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX))]
     as_of: Option<u64>,
-    /// Only rows that were created on this day or later, newest first
-    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with_all = ["sort", "cursor"])]
+    /// Only rows that were created on this day or later, and records that were updated since; newest first
+    #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "sort")]
     since: Option<Moment>,
     /// The state at the end of this day, or at this time
     #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "as_of")]
@@ -211,7 +211,14 @@ impl Listing<'_> {
         selection: &Selection,
     ) -> Result<Vec<(&'static str, String)>, Failure> {
         let asset = Vec::from_iter(part.asset.map(|id| (self.asset.0, id.to_string())));
-        Ok([self.pairs.clone(), asset, selection.conditions(&part.client)?].concat())
+        let since = selection.since.filter(|_| self.takes_since());
+        let since = Vec::from_iter(since.map(|time| ("since", format!("{:013}", time.start_ms()))));
+        Ok([self.pairs.clone(), asset, since, selection.conditions(&part.client)?].concat())
+    }
+
+    /// Whether the API has the parameter `since` for it. Otherwise the command ends the list at the first older row.
+    fn takes_since(&self) -> bool {
+        self.path != "/api/v2/outputs"
     }
 }
 
@@ -237,7 +244,6 @@ impl Transactions {
         let mut shards = Vec::new();
         for part @ Part { client, .. } in &parts {
             let mut pairs = listing.pairs_on(part, selection)?;
-            pairs.extend(selection.since.map(|time| ("since", format!("{:013}", time.start_ms()))));
             if selection.as_of.is_none() && !client.library().is_certified() {
                 // A search index that lags would count fewer.
                 let status = client.library().status().map_err(failure)?;
@@ -360,8 +366,9 @@ fn select_on(
     let client = &part.client;
     let path = listing.path;
     let mut pairs = listing.pairs_on(part, selection)?;
-    let since = since.map(|since| since.height_before(client)).transpose()?;
     let sort = sort.clone().or_else(|| since.map(|_| "-height".to_owned()));
+    let since = since.filter(|_| !listing.takes_since());
+    let since = since.map(|since| since.height_before(client)).transpose()?;
     let mut left = if *all { u64::MAX } else { *limit };
     let of_asset = pairs.iter().find(|(name, _)| *name == "asset_id").map(|(_, id)| id.parse());
     let mut is_empty = true;
@@ -402,7 +409,7 @@ fn select_on(
         if path == "/api/v2/outputs" && selection.as_of.is_none() && selection.until.is_none() {
             note_stopped_outputs(&page.items, &mut stops, &mut noted)?;
         }
-        let is_old = |item: &Item| height_of(&json_of(item)) <= since;
+        let is_old = |item: &Item| json_of(item)["created"]["height"].as_u64() <= since;
         if let Some(end) = since.and_then(|_| page.items.iter().position(is_old)) {
             page.items.truncate(end);
             rows.print(rows_of(&page, show))?;
@@ -447,13 +454,6 @@ fn note_stopped_outputs(
         }
     }
     Ok(())
-}
-
-fn height_of(item: &Json) -> Option<u64> {
-    item["created"]["height"]
-        .as_u64()
-        .or(item["height"].as_u64())
-        .or(item["decided"]["height"].as_u64())
 }
 
 fn asset(item: &Json) -> Vec<Vec<String>> {
