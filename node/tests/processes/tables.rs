@@ -1,5 +1,7 @@
 //! Assets from tables, and the help for everyday work with the command line: names for keys, dates, logs.
 
+mod registers;
+
 use std::{
     fs,
     io::{BufRead, BufReader},

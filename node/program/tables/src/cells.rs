@@ -17,13 +17,15 @@ pub(super) struct Row {
     pub(super) is_hidden: bool,
     /// Whether it has nothing but formulas.
     pub(super) is_computed: bool,
+    /// Whether Cairn has exported it, so that it is no total.
+    pub(super) is_exported: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Cell {
     Empty,
     Text(String, Origin),
-    /// A value whose kind the workbook has, as JSON.
+    /// A value whose kind the workbook has, as JSON; or the null or the empty object of an export.
     Typed(Json),
     /// A value of a workbook that may mean something else.
     Twofold(Box<(Cell, Reading)>),
@@ -41,6 +43,10 @@ pub(super) enum Origin {
     Stored,
     /// Its cell has the format Text.
     Formatted,
+    /// An export of Cairn has exactly this text.
+    Exact,
+    /// An export of Cairn has the value of which this is the JSON.
+    Json,
 }
 
 /// What else a value of a workbook may mean.
@@ -99,6 +105,10 @@ impl Row {
         self.cells.iter().map(|(at, cell)| (*at, cell))
     }
 
+    pub(super) fn cells_mut(&mut self) -> impl Iterator<Item = &mut Cell> {
+        self.cells.iter_mut().map(|(_, cell)| cell)
+    }
+
     /// The number of cells up to the last one with a value.
     pub(super) fn width(&self) -> usize {
         self.cells.last().map_or(0, |(at, _)| at + 1)
@@ -148,6 +158,11 @@ impl Cell {
             Self::Twofold(twofold) => twofold.1 == Reading::Uncomputed || twofold.0.lacks_value(),
             other => matches!(other, Self::Lost(_)),
         }
+    }
+
+    /// Whether it is the null or the empty object of an export, which fits a column of any kind.
+    pub(super) fn is_void(&self) -> bool {
+        matches!(self, Self::Typed(Json::Null | Json::Object(_)))
     }
 
     pub(super) fn has_digit(&self) -> bool {

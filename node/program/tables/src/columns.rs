@@ -286,7 +286,7 @@ fn data_by(columns: &[Column], value: impl Fn(&Column) -> Option<Json>) -> Resul
 /// The value of a row in the column with a purpose.
 pub(super) fn value_for(purpose: Purpose, columns: &[Column], row: &Row) -> Option<Json> {
     let column = columns.iter().find(|column| column.purpose == Some(purpose))?;
-    column.kind.json(row.cell(column.at))
+    column.kind.with_numbers().json(row.cell(column.at))
 }
 
 fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
@@ -302,7 +302,8 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
                 format!("there is no column {name:?}, only {}", names.join(", "))
             })
     };
-    let mut stated = vec![Stated::default(); all.len()];
+    let unstated = |at| Stated { path: table.path(at), ..Stated::default() };
+    let mut stated = Vec::from_iter(all.clone().map(unstated));
     for mapping in &options.field {
         let (column, path) = mapping
             .rsplit_once('=')
@@ -360,7 +361,7 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
 fn wanted_type(column: &Stated, name: &str, schema: &Json) -> Option<FieldType> {
     match (column.purpose, &column.path) {
         (Some(Purpose::Owner | Purpose::Reference), _) => Some(FieldType::String),
-        (Some(Purpose::Amount), _) => Some(FieldType::Number),
+        (Some(Purpose::Amount), path) => Some(schema::amount_type(schema, name, path.as_deref())),
         (None, stated) => {
             let path = stated.clone().or_else(|| schema::path(schema, name));
             schema::field_type(schema::field(

@@ -20,7 +20,7 @@ impl<'a> Money<'a> {
         let is_digit = |c: char| c.is_ascii_digit();
         let (front, rest) = text.split_at(text.find(is_digit)?);
         let (digits, back) = rest.split_at(rest.rfind(is_digit)? + 1);
-        let minus_signs = front.matches(['-', '−']).count();
+        let (front, back, minus_signs) = crate::signs::without_sign(front, back);
         let (currency, is_attached) = match (front.trim_matches(['-', '−', ' ']), back.trim()) {
             (currency, "") => (currency, !front.ends_with(char::is_whitespace)),
             ("", currency) => (currency, false),

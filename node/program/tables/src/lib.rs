@@ -14,6 +14,7 @@ mod columns;
 mod currencies;
 mod days;
 mod delimited;
+mod exports;
 mod header;
 pub mod items;
 pub mod json;
@@ -25,6 +26,7 @@ mod references;
 mod rows;
 mod schema;
 mod sheet;
+mod signs;
 #[cfg(test)]
 mod tests;
 mod totals;
@@ -35,6 +37,7 @@ pub use self::{
     columns::{Column, Purpose},
     days::DateOrder,
     delimited::{Quotes, Separator},
+    exports::Apostrophes,
     numbers::Decimal,
     options::{Hidden, Options, RowRange, StatedOrder, named_rows, quoted, row_list},
     plan::{Asset, Doubts, Plan},

@@ -1,6 +1,8 @@
 //! Numbers in text files, which are written as a country does. Their spelling in JSON is part of an asset's
 //! id, and must never change.
 
+use super::signs::with_leading_minus;
+
 /// The most digits before the decimals that other programs keep. Longer numbers are identifiers.
 const WHOLE_DIGITS_MAX: usize = 15;
 
@@ -67,8 +69,11 @@ pub(super) fn is_currency(text: &str) -> bool {
     CURRENCIES.split_whitespace().any(|known| known == text)
 }
 
-/// The number of a value that a flag says is one: it may have any digits, a plus sign and an exponent.
+/// The number of a value that a flag says is one: it may have any digits, an exponent, a plus sign, and the minus signs
+/// of accounting.
 pub(super) fn stated_number(value: &str, decimal: Decimal) -> Option<String> {
+    let negative = with_leading_minus(value);
+    let value = negative.as_deref().unwrap_or(value);
     rare_number(value, decimal).or_else(|| {
         let value = value.strip_prefix('+').unwrap_or(value);
         let (front, exponent) = match value.split_once(['E', 'e']) {
@@ -83,6 +88,8 @@ pub(super) fn stated_number(value: &str, decimal: Decimal) -> Option<String> {
 
 /// The same as a decimal string: without an exponent, and with the zeros at its end.
 pub(super) fn decimal_text(value: &str, decimal: Decimal) -> Option<String> {
+    let negative = with_leading_minus(value);
+    let value = negative.as_deref().unwrap_or(value);
     let number = in_digits(&stated_number(value, decimal)?);
     let zeros = value.rsplit_once(decimal.char()).map(|it| it.1);
     Some(match zeros.filter(|it| it.bytes().all(|digit| digit == b'0')) {

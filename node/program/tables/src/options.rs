@@ -22,6 +22,8 @@ pub struct Options {
     pub link: Vec<String>,
     /// The columns in which `NULL`, `n/a` and the like are empty cells.
     pub empty: Vec<String>,
+    /// The treatment of apostrophes before formulas.
+    pub apostrophes: Option<crate::Apostrophes>,
     /// The decimal separator.
     pub decimal: Option<Decimal>,
     /// The orders of dates.

@@ -119,7 +119,7 @@ impl Plan {
     pub(super) fn of(content: Vec<u8>, options: &Options) -> Result<Self, Doubts> {
         let mut doubts = Vec::new();
         let plan = Sheet::read(content, options).and_then(|sheet| match sheet {
-            Sheet::Table(table) => Self::of_table(table, options, &mut doubts),
+            Sheet::Table(table) => crate::exports::plan(*table, options, &mut doubts),
             Sheet::Objects(objects) => Self::of_objects(objects, options),
         });
         let plan = plan.map_err(|why| doubts.push(why)).unwrap_or_default();
@@ -148,7 +148,7 @@ impl Plan {
         Ok(Self { assets: assets.collect(), ..Self::default() })
     }
 
-    fn of_table(
+    pub(super) fn of_table(
         mut table: Table,
         options: &Options,
         doubts: &mut Vec<String>,

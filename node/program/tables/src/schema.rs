@@ -100,6 +100,19 @@ pub(super) fn position<'n>(
     })
 }
 
+/// The type of a column of amounts: a decimal string if its field takes strings and no numbers. `stated` is its path in
+/// `--field`.
+pub(super) fn amount_type(schema: &Json, column: &str, stated: Option<&[String]>) -> FieldType {
+    let path = stated.map(<[String]>::to_vec).or_else(|| path(schema, column));
+    let field = path.map_or(&Json::Null, |path| field(schema, &path));
+    let takes_numbers =
+        field["type"].elements().iter().any(|name| *name == "number" || *name == "integer");
+    match field_type(field) {
+        Some(FieldType::Decimal | FieldType::String) if !takes_numbers => FieldType::Decimal,
+        _ => FieldType::Number,
+    }
+}
+
 /// `None` if the schema allows several types.
 pub(super) fn field_type(field: &Json) -> Option<FieldType> {
     let names = field["type"].elements().iter().chain([&field["type"]]);

@@ -12,7 +12,7 @@ use cairn_ledger::{
     limits::JSON_DEPTH_MAX,
 };
 
-use super::{cells::Row, delimited, header, options::Options, workbook};
+use super::{cells::Row, delimited, exports, header, options::Options, workbook};
 use crate::{items::Items, json::Json};
 
 /// Larger files are divided by their owners: all rows are held in memory.
@@ -34,13 +34,13 @@ const FOREIGN: [(&[u8], &str); 7] = [
 
 /// The content of a file.
 pub(super) enum Sheet {
-    Table(Table),
+    Table(Box<Table>),
     /// JSON objects, with the numbers of their rows.
     Objects(Vec<(u64, String)>),
 }
 
 /// All rows of a text file or a sheet.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Grid {
     pub(super) sheet: Option<String>,
     pub(super) rows: Vec<Row>,
@@ -53,11 +53,13 @@ pub(super) struct Grid {
 }
 
 /// Merged cells, of which the first has the value.
+#[derive(Clone)]
 pub(super) struct Merge {
     pub(super) rows: RangeInclusive<u64>,
     pub(super) columns: Range<usize>,
 }
 
+#[derive(Clone, Default)]
 pub(super) struct Table {
     /// The row that names the columns.
     pub(super) head: Option<u64>,
@@ -65,6 +67,10 @@ pub(super) struct Table {
     pub(super) names: Vec<String>,
     /// The columns whose names are formulas without results.
     pub(super) lost_names: Vec<usize>,
+    /// The field of each column of an export, if its name does not say it. An empty path leaves the column out.
+    pub(super) paths: Vec<Option<Vec<String>>>,
+    /// Whether it is an export whose cells still have their types.
+    pub(super) is_intact: bool,
     /// The rows below the names that are not empty.
     pub(super) grid: Grid,
 }
@@ -85,7 +91,7 @@ impl Sheet {
             |what| format!("it is {what}: save the table as CSV or as a workbook (.xlsx)");
         if workbook::is_workbook(&bytes) {
             let grid = workbook::read(bytes, options.sheet.as_deref())?;
-            return Table::of(grid, options).map(Self::Table);
+            return Table::of(grid, options).map(Self::of_table);
         }
         if let Some((_, what)) = FOREIGN.iter().find(|(begin, _)| bytes.starts_with(begin)) {
             return Err(foreign(*what));
@@ -107,11 +113,17 @@ impl Sheet {
         if text.chars().all(is_blank) {
             return Err("it is empty".to_owned());
         }
-        if options.separator.is_none() && is_json(text)? {
+        if let Some(table) = exports::intact_table(text, options) {
+            Ok(Self::of_table(table))
+        } else if options.separator.is_none() && is_json(text)? {
             objects(text, options).map(Self::Objects)
         } else {
-            Table::of(delimited::read(text, options)?, options).map(Self::Table)
+            Table::of(delimited::read(text, options)?, options).map(Self::of_table)
         }
+    }
+
+    fn of_table(table: Table) -> Self {
+        Self::Table(Box::new(table))
     }
 }
 
@@ -143,7 +155,12 @@ impl Table {
             return Err(fault.or(head.map(below)).unwrap_or_else(|| "it has no rows".to_owned()));
         };
         names.resize(width.max(names.len()), String::new());
-        Ok(Self { head, names, lost_names, grid })
+        Ok(Self { head, names, lost_names, grid, ..Self::default() })
+    }
+
+    /// The field that an export gives a column.
+    pub(super) fn path(&self, at: usize) -> Option<Vec<String>> {
+        self.paths.get(at).cloned().flatten()
     }
 
     /// How flags name a column without a name of its own.

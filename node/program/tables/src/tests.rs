@@ -1,11 +1,16 @@
 //! Files, and the assets or the message that the import makes of them.
 
+mod accounting;
 mod classes;
+mod exports;
 mod random;
 mod texts;
 mod workbooks;
 
-use super::{Decimal, Hidden, Options, Plan, Quotes, RowRange, columns, json::Json, sheet::Sheet};
+use super::{
+    Apostrophes, Decimal, Hidden, Options, Plan, Quotes, RowRange, columns, json::Json,
+    sheet::Sheet,
+};
 
 /// A file, flags, and the assets as `without_marks` writes them, or parts of the message between `…`.
 type Case<'a> = (&'a str, &'a str, Result<&'a str, &'a str>);
@@ -28,6 +33,8 @@ fn options(flags: &str) -> Options {
             ("--amount-column", _) => options.amount = Some(value),
             ("--text", _) => options.text.push(value),
             ("--number", _) => options.number.push(value),
+            ("--apostrophes", "remove") => options.apostrophes = Some(Apostrophes::Remove),
+            ("--apostrophes", "keep") => options.apostrophes = Some(Apostrophes::Keep),
             ("--link", _) => options.link.push(value),
             ("--empty", _) => options.empty.push(value),
             ("--decimal", "point") => options.decimal = Some(Decimal::Point),

@@ -4,6 +4,7 @@ use super::{
     cells::{Cell, Row},
     names::words,
     numbers::{Decimal, is_currency, rare_number},
+    signs::{around_digits, without_side, without_sign},
 };
 
 /// What such a row is called.
@@ -46,6 +47,9 @@ struct Sum {
     /// With each of the decimal marks.
     sums: [f64; 2],
     largest: f64,
+    smallest: f64,
+    /// Whether it has an amount of unknown sign, such as `30.00 CR`.
+    has_sides: bool,
     /// How much the rounding of its decimals may have changed the sum.
     rounding: f64,
 }
@@ -65,20 +69,21 @@ impl Totals {
     }
 
     pub(super) fn add(&mut self, row: &Row) {
-        let cells: Vec<_> =
-            row.filled().map(|(at, cell)| (at, values(cell), cell.has_digit())).collect();
+        let cells: Vec<_> = row.filled().map(|(at, cell)| (at, values(cell), cell)).collect();
         for sums in [&mut self.all, &mut self.section] {
             sums.rows += 1;
-            for (at, values, has_digit) in &cells {
+            for (at, values, cell) in &cells {
                 let column = &mut sums.columns[*at];
                 let [point, comma] = values.unwrap_or_default();
                 column.filled += 1;
-                column.with_digits += usize::from(*has_digit);
+                column.with_digits += usize::from(cell.has_digit());
+                column.has_sides |= values.is_some() && without_side(cell.shown()).is_some();
                 column.sums = [column.sums[0] + point, column.sums[1] + comma];
                 let is_whole = |scale: &f64| (point * scale - (point * scale).round()).abs() < 1e-6;
                 let scale = [1.0, 10.0, 100.0].into_iter().find(is_whole).filter(|it| *it > 1.0);
                 column.rounding += scale.map_or(0.0, |scale| 0.5 / scale);
                 column.largest = column.largest.max(point.min(comma));
+                column.smallest = column.smallest.min(point.max(comma));
             }
         }
     }
@@ -116,7 +121,9 @@ impl Totals {
     fn large_sums(&self, numbers: &[(usize, [f64; 2])]) -> usize {
         let is_sum = |(at, values): &&(usize, [f64; 2])| {
             [&self.all, &self.section].iter().any(|it| {
-                values[0] > it.columns[*at].largest.max(SMALL_MAX) && it.has_sum(*at, *values, 3)
+                let Sum { largest, smallest, .. } = it.columns[*at];
+                let usual = smallest.min(-SMALL_MAX)..=largest.max(SMALL_MAX);
+                !usual.contains(&values[0]) && it.has_sum(*at, *values, 3)
             })
         };
         numbers.iter().filter(is_sum).count()
@@ -124,6 +131,9 @@ impl Totals {
 
     /// Whether the row seems to have the totals of those that were added.
     pub(super) fn is_total(&self, row: &Row, is_last: bool) -> bool {
+        if row.is_exported {
+            return false;
+        }
         let is_usual = |sum: &Sum| 2 * sum.filled > self.all.rows;
         let mut columns = self.all.columns.iter().enumerate();
         let has_gap = columns.any(|(at, sum)| is_usual(sum) && *row.cell(at) == Cell::Empty);
@@ -140,7 +150,7 @@ impl Totals {
             };
             numbers.iter().filter(is_sum).count()
         };
-        let is_rare = numbers.iter().any(|(_, [value, _])| *value > SMALL_MAX);
+        let is_rare = numbers.iter().any(|(_, [value, _])| value.abs() > SMALL_MAX);
         let Some((at, label)) = label else {
             let lacks_first = row
                 .filled()
@@ -159,7 +169,10 @@ impl Totals {
                 // Other columns may have averages.
                 [_] if are_words && large > 0 && (is_last || are_sums(3)) => true,
                 _ if !has_gap => false,
-                [] => are_sums(2) || (lacks_first && sums_of(2) > 0),
+                [] => {
+                    let may_be_sum = numbers.iter().any(|(at, _)| self.all.columns[*at].has_sides);
+                    are_sums(2) || (lacks_first && (sums_of(2) > 0 || may_be_sum))
+                }
                 // A label in another language. Identifiers have digits.
                 [(_, text)] => !text.has_digit() && are_sums(if is_last { 2 } else { 3 }),
                 _ => false,
@@ -217,18 +230,19 @@ fn label(cell: &Cell) -> Option<Label> {
 
 /// The number of a cell with each of the decimal marks, also that of an amount with its currency.
 pub(super) fn values(cell: &Cell) -> Option<[f64; 2]> {
-    let shown = cell.shown().trim_end_matches(",-").trim_end_matches("/-");
-    let is_digit = |c: char| c.is_ascii_digit();
-    let (front, rest) = shown.split_at(shown.find(is_digit)?);
-    let (digits, back) = rest.split_at(rest.rfind(is_digit)? + 1);
+    let shown = cell.shown().trim_end_matches(",-").trim_end_matches(".-").trim_end_matches("/-");
+    let shown = without_side(shown).unwrap_or(shown);
+    let (front, digits, back) = around_digits(shown)?;
+    let (front, back, minus_signs) = without_sign(front, back);
     let is_unit = |text: &str| matches!(text.trim(), "" | "%" | "kg") || is_currency(text);
     let unit = front.trim_matches(['-', '−', '+']);
+    let sign = if minus_signs > 0 { "-" } else { "" };
     let text = match front {
-        "." => shown.to_owned(),
+        "." => format!("{sign}.{digits}{back}"),
         // `R-1` is a code.
         _ if front.ends_with('-') && unit.ends_with(char::is_alphabetic) => return None,
         _ if !is_unit(unit) || !is_unit(back) || unit.eq_ignore_ascii_case("r") => return None,
-        _ => format!("{}{digits}", if front.contains(['-', '−']) { "-" } else { "" }),
+        _ => format!("{sign}{digits}"),
     };
     let [point, comma] = Decimal::ALL.map(|mark| rare_number(&text, mark)?.parse::<f64>().ok());
     Some([point.or(comma)?, comma.or(point)?])

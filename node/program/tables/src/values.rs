@@ -2,6 +2,7 @@
 //! country and a little more than one in another. What is ambiguous is a doubt, never a guess.
 
 mod dates;
+mod exported;
 
 use std::{
     collections::{HashMap, HashSet},
@@ -10,7 +11,7 @@ use std::{
 
 use cairn_ledger::json::{self, Strictness};
 
-use self::dates::dates;
+use self::dates::{dates, is_empty_date};
 pub(super) use self::dates::{kind_of_dates, may_be_codes, orders_of, unread_date};
 use super::{
     cells::{Cell, Origin},
@@ -20,8 +21,9 @@ use super::{
         Decimal, decimal_text, in_digits, is_number, is_shortened, rare_number, stated_number,
     },
     schema::FieldType,
+    signs::without_side,
 };
-use crate::json::Json;
+use crate::{json::Json, totals};
 
 /// What spreadsheets of several languages save in place of a result.
 const ERRORS: &str = "#N/A #DIV/0! #REF! #VALUE! #NAME? #NUM! #NULL! #SPILL! #CALC! #ERROR! #NV #WERT! \
@@ -38,6 +40,9 @@ const RECENT_DAYS: Range<u32> = 32_874..51_136;
 const SERIAL: &str =
     "may be a date as a spreadsheet counts it: format the column as dates, and save again";
 
+const SIDE: &str = "has a word for credit or debit, which banks and books give opposite signs: replace the words by \
+    signs";
+
 /// What the values of a column become.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -51,7 +56,7 @@ pub(super) enum Kind {
     Boolean,
     /// Booleans that a schema asks for, which have more spellings.
     YesOrNo,
-    /// Arrays or objects, written as JSON.
+    /// Arrays or objects, written as JSON; in an export also values of several types.
     Nested,
 }
 
@@ -91,7 +96,9 @@ impl Kind {
         let text = cell.shown();
         let typed = match (self, cell) {
             (_, Cell::Empty) => return None,
-            (Self::Text, _) => None,
+            (_, Cell::Typed(value)) if cell.is_void() => Some(value.clone()),
+            (Self::Text, _) | (Self::Nested, Cell::Text(_, Origin::Exact)) => None,
+            (Self::Number(_), Cell::Text(_, Origin::Json)) => nested(text),
             (Self::YesOrNo, _) => yes_or_no(text).map(Json::Bool),
             (Self::Nested, _) => nested(text),
             (Self::DecimalText(_), Cell::Typed(Json::Number(digits))) => {
@@ -106,6 +113,11 @@ impl Kind {
             (Self::Date(style), _) => style.read(text).map(Json::String),
         };
         Some(typed.unwrap_or_else(|| text.into()))
+    }
+
+    /// The same kind with numbers in place of decimal strings, as an amount needs them.
+    pub(super) fn with_numbers(self) -> Self {
+        if let Self::DecimalText(decimal) = self { Self::Number(decimal) } else { self }
     }
 
     /// The value that earlier releases made of the cell. `is_string` says that the schema asks for a string.
@@ -137,6 +149,12 @@ impl Doubt {
         }
     }
 
+    /// The doubt about a value that should be a number. It says why a word for credit or debit is no sign.
+    fn of_no_number(text: Text<'_>, what: &str) -> Self {
+        let is_amount = |amount| totals::values(&Cell::of(amount, Origin::Plain)).is_some();
+        Self::of(text, if without_side(text.1).is_some_and(is_amount) { SIDE } else { what })
+    }
+
     fn or_date(text: Text<'_>, what: &str, orders: &[DateOrder]) -> Self {
         Self { orders: orders.to_vec(), ..Self::of(text, what) }
     }
@@ -148,6 +166,10 @@ impl Doubt {
 
 /// The kind of the filled cells of a column together, each with the number of its row.
 pub(super) fn kind_of(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
+    if let Some(kind) = exported::kind(cells, hints.is_number.then_some(FieldType::Number)) {
+        return Ok(kind);
+    }
+    let cells = &without_voids(cells)[..];
     let kind = kind_of_all(cells, hints)?;
     if kind != Kind::Text {
         return Ok(kind);
@@ -183,6 +205,10 @@ pub(super) fn kind_of_type(
     cells: &[(u64, &Cell)],
     hints: Hints,
 ) -> Result<Kind, Doubt> {
+    if let Some(kind) = exported::kind(cells, Some(wanted)) {
+        return Ok(kind);
+    }
+    let cells = &without_voids(cells)[..];
     let texts = cells.iter().filter(|(_, cell)| matches!(cell, Cell::Text(..)));
     let texts: Vec<_> = texts.map(|(row, cell)| (*row, cell.shown())).collect();
     let check_all = |fits: fn(&Cell) -> bool, what: &str| {
@@ -205,7 +231,10 @@ pub(super) fn kind_of_type(
             let fits = |it: &Cell| {
                 matches!(it, Cell::Typed(Json::Number(_))) || is_stated_number(it.shown())
             };
-            check_all(fits, "is no number, and this column needs numbers")?;
+            if let Some((row, cell)) = cells.iter().find(|(_, cell)| !fits(cell)) {
+                let what = "is no number, and this column needs numbers";
+                return Err(Doubt::of_no_number((*row, cell.shown()), what));
+            }
             let kind = if wanted == FieldType::Number { Kind::Number } else { Kind::DecimalText };
             decimal_of(&texts, hints, stated_number).map(kind)
         }
@@ -218,6 +247,10 @@ pub(super) fn kind_of_type(
             check_all(|it| nested(it.shown()).is_some(), what).map(|()| Kind::Nested)
         }
     }
+}
+
+fn without_voids<'c>(cells: &[(u64, &'c Cell)]) -> Vec<(u64, &'c Cell)> {
+    cells.iter().copied().filter(|(_, cell)| !cell.is_void()).collect()
 }
 
 /// It knows what spreadsheets of several languages save for a boolean.
@@ -235,7 +268,7 @@ pub(super) fn nested(text: &str) -> Option<Json> {
 }
 
 pub(super) fn is_missing(text: &str) -> bool {
-    MISSING.iter().any(|it| it.eq_ignore_ascii_case(text))
+    MISSING.iter().any(|it| it.eq_ignore_ascii_case(text)) || is_empty_date(text)
 }
 
 fn is_boolean(text: &str) -> bool {
@@ -366,12 +399,12 @@ fn no_number(texts: &[Text<'_>], hints: Hints) -> Doubt {
         return Doubt::of(*other, "is a code, and the values above it would be numbers without it");
     }
     let may_be_number = texts.iter().all(|(_, text)| is_stated_number(text));
-    Doubt { may_be_number, ..Doubt::of(*other, "is no number, and others are") }
+    Doubt { may_be_number, ..Doubt::of_no_number(*other, "is no number, and others are") }
 }
 
 fn stated_numbers(texts: &[Text<'_>], hints: Hints) -> Result<Kind, Doubt> {
     match texts.iter().find(|(_, text)| !is_stated_number(text)) {
-        Some(other) => Err(Doubt::of(*other, "is no number, which --number asks for")),
+        Some(other) => Err(Doubt::of_no_number(*other, "is no number, which --number asks for")),
         None => decimal_of(texts, hints, stated_number).map(Kind::Number),
     }
 }

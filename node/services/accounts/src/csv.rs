@@ -1,15 +1,22 @@
-//! Accounts as CSV (RFC 4180), for the command and the explorer.
+//! Accounts and assets as CSV (RFC 4180), for the command and the explorer.
+
+pub mod assets;
+mod guards;
 
 use cairn_api_types::{
     accounts::{Amounts, Balance, Movement, StatementEntry},
     time::Zone,
 };
-use cairn_base::text::is_blank;
 use cairn_ledger::{
     class::{Comparison, Decimals, UniqueField},
     ids::{ChainId, Height, PublicKey},
     json::{self, Strictness, Value},
 };
+
+pub use self::guards::unguarded;
+use self::guards::{BREAKS, guarded};
+
+const LINE_END: &str = "\r\n";
 
 /// The columns of an account statement.
 #[rustfmt::skip]
@@ -79,7 +86,13 @@ pub fn voucher_name(class: Option<&str>) -> String {
 
 /// One record with its line break. Text that a spreadsheet would take for a formula gets an apostrophe.
 pub fn line(cells: &[impl AsRef<str>]) -> String {
-    cells.iter().map(|it| field(it.as_ref())).collect::<Vec<_>>().join(",") + "\r\n"
+    cells.iter().map(|it| field(it.as_ref())).collect::<Vec<_>>().join(",") + LINE_END
+}
+
+/// A text as its cell shows it. Control characters other than tabs and line ends are replaced, because a terminal would
+/// obey them.
+pub fn printable(text: &str) -> String {
+    text.replace(|c: char| c.is_control() && !BREAKS.contains(&c), "\u{fffd}")
 }
 
 /// The row of a statement with the balance at a height. `kind` is `opening` or `closing`.
@@ -166,22 +179,12 @@ fn field(text: &str) -> String {
     if digits.splitn(2, '.').all(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_digit())) {
         return text.to_owned();
     }
-    // Depending on its separator, a spreadsheet begins a cell after each of these.
-    let breaks = [';', '\t', '\r', '\n'];
-    // The other control characters are no text, and a terminal would obey them.
-    let text = text.replace(|c: char| c.is_control() && !breaks.contains(&c), "\u{fffd}");
-    let text: String = text.split_inclusive(breaks).map(defused).collect();
-    if text.contains(breaks) || text.contains([',', '"']) {
-        format!("\"{}\"", text.replace('"', "\"\""))
-    } else {
-        text
-    }
+    let text = guarded(&printable(text));
+    if text.contains(BREAKS) || text.contains([',', '"']) { enclosed(&text) } else { text }
 }
 
-fn defused(text: &str) -> String {
-    let start = text.trim_start_matches(|c| is_blank(c) || c == '"');
-    let is_formula = start.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
-    if is_formula { format!("'{text}") } else { text.to_owned() }
+fn enclosed(text: &str) -> String {
+    format!("\"{}\"", text.replace('"', "\"\""))
 }
 
 #[cfg(test)]
@@ -249,6 +252,8 @@ mod tests {
             ("-1+1",        "'-1+1"),
             ("+49",         "'+49"),
             ("  @SUM(A1)",  "'  @SUM(A1)"),
+            ("'=1",         "''=1"),
+            ("'tis",        "'tis"),
             ("＝1",         "'＝1"),
             ("a;=1",        "\"a;'=1\""),
             ("a\r\n=1\t=1", "\"a\r\n'=1\t'=1\""),

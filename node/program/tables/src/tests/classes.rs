@@ -61,3 +61,19 @@ fn owner_and_amount_are_no_data_unless_a_field_asks_for_them() {
     }
     assert!(plan(b"a;to\n1;x", flags).err().unwrap().contains("no column \"code\""));
 }
+
+#[test]
+fn an_amount_is_also_a_field_of_the_type_that_the_schema_has() {
+    #[rustfmt::skip]
+    let table = [
+        ("a;cents\n1;12,5",  "--amount-column cents",                 r#"{"a":1,"cents":"12.50"}"#),
+        ("a;due\n1;12,50",   "--amount-column due --field due=cents", r#"{"a":1,"cents":"12.50"}"#),
+        ("a;serial\n1;12.5", "--amount-column serial",                r#"{"a":1,"serial":"12.5"}"#),
+        ("a;price\n1;12.5",  "--amount-column price",                 r#"{"a":1,"price":12.5}"#),
+    ];
+    for (file, flags, data) in table {
+        let asset = &plan(file.as_bytes(), &format!("--class x {flags}")).unwrap().assets[0];
+        let amount = asset.amount.as_deref().map(|amount| amount.trim_end_matches('0'));
+        assert_eq!((asset.data.as_str(), amount), (data, Some("12.5")), "{file}");
+    }
+}

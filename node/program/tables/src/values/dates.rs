@@ -75,6 +75,24 @@ pub(super) fn dates(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Do
     })
 }
 
+/// Whether a text is what programs write for no date: `00.00.0000`, `0000-00-00 00:00:00`, `__/__/____`, SAP's
+/// `00000000`, or the day 0 of a spreadsheet.
+pub(super) fn is_empty_date(text: &str) -> bool {
+    const DAY_ZERO: [&str; 6] =
+        ["00.01.1900", "00/01/1900", "1/0/1900", "01/00/1900", "1900-01-00", "00-01-1900"];
+    let is_midnight = |time: &str| time.contains(':') && time.chars().all(|c| "0:.Z".contains(c));
+    let day = text.rsplit_once([' ', 'T']).filter(|(_, time)| is_midnight(time));
+    let day = day.map_or(text, |(day, _)| day);
+    let is_blank_part = |part: &str| part.chars().all(|c| "0_- ".contains(c));
+    let has_blank_parts =
+        |separator| day.matches(separator).count() == 2 && day.split(separator).all(is_blank_part);
+    // `0.0.0` is a version, and `--` a line.
+    let is_long_enough = day.len() > 5 || day.starts_with(['.', '/']);
+    (is_long_enough && ['.', '/', '-'].into_iter().any(has_blank_parts))
+        || day == "00000000"
+        || DAY_ZERO.contains(&day)
+}
+
 fn is_plain_date(text: &str) -> bool {
     DateOrder::ALL.iter().any(|it| plain_date(text, *it).is_some())
 }
@@ -129,7 +147,8 @@ fn with_short_years(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Do
 
 /// The kind of a column that `--date` names.
 pub(crate) fn kind_of_dates(cells: &[(u64, &Cell)], style: DateStyle) -> Result<Kind, Doubt> {
-    let texts = cells.iter().filter(|(_, cell)| !matches!(cell, Cell::Typed(Json::String(_))));
+    let is_decided = |cell: &Cell| cell.is_void() || matches!(cell, Cell::Typed(Json::String(_)));
+    let texts = cells.iter().filter(|(_, cell)| !is_decided(cell));
     stated_dates(&Vec::from_iter(texts.map(|(row, cell)| (*row, cell.shown()))), style)
 }
 
@@ -156,19 +175,26 @@ fn stated_dates(texts: &[Text<'_>], style: DateStyle) -> Result<Kind, Doubt> {
 
 /// A value of a column of texts that seem to be dates, and are not written as in ISO 8601.
 pub(crate) fn unread_date<'c>(cells: &[(u64, &'c Cell)], meaning: Meaning) -> Option<&'c str> {
-    let texts = Vec::from_iter(cells.iter().map(|(row, cell)| (*row, cell.shown())));
+    let texts = cells.iter().map(|(row, cell)| (*row, cell.shown()));
+    let texts = Vec::from_iter(texts.filter(|(_, text)| !text.is_empty() && !is_missing(text)));
     let is_iso = |text: &str| is_year_first(text) && text.get(4..5) == Some("-");
-    let first = *texts.first().filter(|it| !is_iso(it.1))?;
-    let is_like_date = |text: &str| {
-        let runs = text.split(|it: char| !it.is_ascii_digit()).filter(|it| !it.is_empty());
-        runs.count() >= 3 && text.len() <= 60
+    texts.first().filter(|(_, text)| !is_iso(text))?;
+    let is_like_date = |text: &Text<'_>| {
+        let runs = text.1.split(|it: char| !it.is_ascii_digit()).filter(|it| !it.is_empty());
+        match meaning {
+            Meaning::Date => runs.count() >= 3 && text.1.len() <= 60,
+            Meaning::Unknown | Meaning::Quantity => {
+                !is_number(text.1) && !stated_orders(&[*text]).is_empty()
+            }
+            Meaning::Identifier => false,
+        }
     };
-    let seems_so = match meaning {
-        Meaning::Date => texts.iter().all(|it| is_like_date(it.1)),
-        Meaning::Unknown => first.1.contains(['/', ':']) && !stated_orders(&texts).is_empty(),
-        Meaning::Identifier | Meaning::Quantity => false,
-    };
-    seems_so.then_some(first.1)
+    let dates = Vec::from_iter(texts.iter().copied().filter(is_like_date).map(|(_, text)| text));
+    // `1.2.10` is rather a version, and `22.2.18` or `1.02.18` a date.
+    let is_no_version = |text: &&str| text.len() > "1.2.10".len() || !text.contains('.');
+    let seems_so = 2 * dates.len() > texts.len()
+        && (meaning == Meaning::Date || dates.iter().any(is_no_version));
+    dates.first().copied().filter(|_| seems_so)
 }
 
 /// The doubt about dates that may be identifiers, as `10.2.2019` is under the name `firmware`.

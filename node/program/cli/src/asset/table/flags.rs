@@ -1,6 +1,8 @@
 //! The flags that say what a table does not show.
 
-use cairn_tables::{Decimal, Hidden, Options, Quotes, RowRange, Separator, StatedOrder};
+use cairn_tables::{
+    Apostrophes, Decimal, Hidden, Options, Quotes, RowRange, Separator, StatedOrder,
+};
 use clap::{
     Args,
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
@@ -17,6 +19,9 @@ pub(crate) struct TableFlags {
     /// The column with the amount of each asset
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     pub(crate) amount_column: Option<String>,
+    /// What to do with an apostrophe before =, +, - or @, if the file is no export of Cairn
+    #[arg(long, value_parser = one_of(APOSTROPHES))]
+    apostrophes: Option<Apostrophes>,
     #[command(flatten)]
     reading: ReadingFlags,
 }
@@ -30,13 +35,13 @@ pub(crate) struct ReadingFlags {
     /// Keep the values of this column as text, also if they look like numbers
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     text: Vec<String>,
-    /// Take the values of this column as numbers, also if they look like identifiers or have a currency
+    /// Take the values of this column as numbers, also if they look like identifiers, or have a currency or parentheses
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     number: Vec<String>,
     /// Take the targets of the links in this column, in place of their texts
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     link: Vec<String>,
-    /// Treat NULL, \N, n/a and the like in this column as empty cells
+    /// Treat NULL, \N, n/a, 00.00.0000 and the like in this column as empty cells
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     empty: Vec<String>,
     /// The decimal mark, if the file is ambiguous
@@ -80,6 +85,7 @@ impl TableFlags {
         Options {
             owner: self.owner_column.clone(),
             amount: self.amount_column.clone(),
+            apostrophes: self.apostrophes,
             ..self.reading.options()
         }
     }
@@ -113,6 +119,10 @@ impl ReadingFlags {
 /// The values of a flag, each with its word and its help.
 type Choices<T> = &'static [(&'static str, T, &'static str)];
 
+const APOSTROPHES: Choices<Apostrophes> = &[
+    ("remove", Apostrophes::Remove, "An export has added it, against formulas"),
+    ("keep", Apostrophes::Keep, "It belongs to the text"),
+];
 const DECIMALS: Choices<Decimal> =
     &[("point", Decimal::Point, "1234.5"), ("comma", Decimal::Comma, "1234,5")];
 const HIDDEN: Choices<Hidden> =

@@ -1,0 +1,120 @@
+//! Repetitions, lists and imports in classes with the rules of a register. They share one ledger.
+
+use std::{thread, time::Duration};
+
+use cairn_base::clock;
+use cairn_client::api::time::Zone;
+use serde_json::json;
+
+use crate::{commands::text, trade::Market};
+
+#[test]
+fn a_register_keeps_its_acts_its_counts_and_its_values() {
+    let market = Market::open(5, "tables-registers");
+    a_repetition_never_undoes_an_act_of_the_authority(&market);
+    a_list_agrees_with_its_count(&market);
+    an_amount_is_also_a_decimal_string_and_never_negative(&market);
+}
+
+fn a_repetition_never_undoes_an_act_of_the_authority(market: &Market) {
+    market.run("class create car --records --unique vin+make --authority c");
+    market.run("class create note --records --authority c");
+    let act = |act: &str, id: &str| {
+        market.run(&format!("authority {act} --asset {id} --reason law --key c"))
+    };
+    let create = |class: &str, vin: &str| {
+        format!(r#"asset create --class {class} --data {{"vin":"{vin}","make":1}} --idempotent"#)
+    };
+    let id_of = |line: &str| text(&market.run(line), "asset_id").to_owned();
+    let stays = |line: &str, id: &str, state: &str| {
+        let said = market.says(line);
+        assert!(
+            said.contains(id) && said.contains(&format!("which is {state} now")),
+            "{line}: {said}"
+        );
+    };
+    for line in [create("car", "W1"), create("note", "W1")] {
+        let id = id_of(&line);
+        act("freeze", &id);
+        stays(&line, &id, "frozen");
+        act("unfreeze", &id);
+        // Its owner may delete it, and create it again.
+        market.run(&format!("record delete {id} --revision 1"));
+        let second = id_of(&line);
+        assert_ne!(second, id);
+        act("withdraw --from a", &second);
+        stays(&line, &second, "withdrawn");
+    }
+
+    let line = create("car", "W2");
+    let id = id_of(&line);
+    act("reassign --from a --to b", &id);
+    market.run(&format!("record delete {id} --revision 1 --key b"));
+    stays(&line, &id, "deleted");
+
+    let line = create("car", "W3");
+    let id = id_of(&line);
+    market.run(&format!("record delete {id} --revision 1"));
+    act("withdraw --from a", &id_of(line.trim_end_matches(" --idempotent")));
+    stays(&line, &id, "deleted");
+
+    market.write("cars.csv", "vin,make\nW4,1\n");
+    let import = "asset import cars.csv --class car";
+    act("withdraw --from a", text(&market.run(import), "id"));
+    assert!(market.says(import).contains("row 2: the authority has withdrawn"));
+    assert!(market.list("record list").is_empty());
+}
+
+fn a_list_agrees_with_its_count(market: &Market) {
+    let now = || {
+        // Blocks before and after it have other times.
+        thread::sleep(Duration::from_millis(20));
+        let time = format!("{:.3}", Zone::UTC.at(clock::unix_ms()));
+        thread::sleep(Duration::from_millis(20));
+        time
+    };
+    market.run("class create bike --records --unique n");
+    let create =
+        |n: u8| market.run(&format!(r#"asset create --class bike --data {{"n":{n},"km":0}}"#));
+    (1..=3).for_each(|n| drop(create(n)));
+    let first = now();
+    create(4);
+    market.run(r#"record update bike/1 --revision 1 --data {"n":1,"km":5}"#);
+    let second = now();
+    market.run(r#"record update bike/2 --revision 1 --data {"n":2,"km":5}"#);
+    market.run("record delete bike/4 --revision 1");
+    let flags = [
+        format!("--since {first}"),
+        format!("--since {second}"),
+        format!("--since {first} --until {second}"),
+        format!("--since {second} --until {first}"),
+        format!("--until {first}"),
+        format!("--since {first} --filter asset.km=5 --issuer a"),
+    ];
+    for flags in &flags {
+        for rows in ["assets", "transactions"] {
+            let query = format!("query {rows} --class bike {flags}");
+            let listed = market.list(&query).len();
+            assert_eq!(market.run(&format!("{query} --count"))["count"], listed, "{query}");
+        }
+    }
+    let query = format!("query assets --class bike --since {first}");
+    let said = market.says(&format!("{query} --limit 1"));
+    let cursor = said.split(' ').skip_while(|word| *word != "--cursor").nth(1).unwrap();
+    assert_eq!(market.run(&format!("{query} --cursor {cursor}"))["data"], json!({"n": 1, "km": 5}));
+}
+
+fn an_amount_is_also_a_decimal_string_and_never_negative(market: &Market) {
+    let schema = r#"{"properties":{"due":{"type":"string","format":"decimal"}}}"#;
+    market.run(&format!("class create bill --schema {schema}"));
+    market.write("bills.csv", "item,due\npens,12.00\n");
+    let import = "asset import bills.csv --class bill --amount-column due";
+    market.run(import);
+    let bill = market.run("query assets --class bill");
+    assert_eq!(json!([bill["amount"], bill["data"]["due"]]), json!(["12", "12.00"]));
+    for amount in ["(3.00)", "3-", "−3"] {
+        market.write("bills.csv", &format!("recipient,reference,due\nb,A-1,{amount}\n"));
+        market.refuses(import, "-3");
+        market.refuses("asset pay bills.csv --asset bill --amount-column due", "-3");
+    }
+}
