@@ -77,7 +77,8 @@ pub(super) struct ScannedKey {
     pub(super) key: Vec<u8>,
     /// The size of its value.
     pub(super) bytes: usize,
-    pub(super) is_authentic: bool,
+    /// `None` if it is foreign.
+    pub(super) value: Option<Vec<u8>>,
 }
 
 /// The keys of a validator. Values are authenticated when they are written and verified when they
@@ -143,8 +144,8 @@ impl AuthenticatedKeys {
         let pairs = self.remote.scan(range, limit)?;
         let scanned = pairs.into_iter().map(|(key, mut value)| {
             let bytes = value.len();
-            let is_authentic = self.remove_mac(&key, &mut value);
-            ScannedKey { key, bytes, is_authentic }
+            let value = self.remove_mac(&key, &mut value).then_some(value);
+            ScannedKey { key, bytes, value }
         });
         Ok(scanned.collect())
     }

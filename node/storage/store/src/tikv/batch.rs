@@ -26,14 +26,6 @@ const SMALL_BLOCK_BYTES_MAX: u64 = PIECE_BYTES as u64 / 2;
 const BATCH_BLOCKS_MAX: u64 = 256;
 const BATCH_BYTES_MAX: u64 = 1024 * 1024;
 
-/// Consecutive blocks.
-#[derive(Default)]
-pub(super) struct BlockBatch {
-    pub(super) blocks: Vec<Block>,
-    /// Their authentic keys and values in TiKV.
-    pub(super) rows: HashMap<Vec<u8>, Vec<u8>>,
-}
-
 impl AuthenticatedKeys {
     /// Reads a block, and verifies its height, its chain, and in protocol 1 the signatures of its certificate. In every
     /// protocol, the keyed hashes prove that this validator wrote the block, and it writes only certified blocks.
@@ -61,25 +53,27 @@ impl AuthenticatedKeys {
         &self,
         heights: Range<Height>,
         genesis: &Genesis,
-    ) -> Result<BlockBatch, StoreError> {
-        let mut wanted = Vec::new();
-        for height in (heights.start.0..heights.end.0).map(Height) {
-            let Ok(version) = self.keyring.version(height) else { break };
-            wanted.push(WantedBlock { height, version });
-        }
+    ) -> Result<Vec<Block>, StoreError> {
+        let mut wanted = self.wanted_blocks(heights);
         let mut rows = self.get_authentic(wanted.iter().map(WantedBlock::ends_key).collect())?;
         wanted.truncate(count_small_blocks(&wanted, &rows));
         if wanted.is_empty() {
-            return Ok(BlockBatch::default());
+            return Ok(Vec::new());
         }
         rows.extend(self.get_authentic(wanted.iter().flat_map(WantedBlock::block_keys).collect())?);
-        let blocks = wanted.iter().map_while(|block| block.decode(&rows, genesis)).collect();
-        Ok(BlockBatch { blocks, rows })
+        Ok(wanted.iter().map_while(|block| block.decode(&rows, genesis)).collect())
+    }
+
+    /// The first blocks of a range whose versions are known.
+    pub(super) fn wanted_blocks(&self, heights: Range<Height>) -> Vec<WantedBlock> {
+        let wanted =
+            |height| Some(WantedBlock { height, version: self.keyring.version(height).ok()? });
+        (heights.start.0..heights.end.0).map(Height).map_while(wanted).collect()
     }
 }
 
 /// A block that a batch may include.
-struct WantedBlock {
+pub(super) struct WantedBlock {
     height: Height,
     version: BlockVersion,
 }
@@ -94,19 +88,29 @@ impl WantedBlock {
         [0, CERTIFICATE].map(|number| self.version.key(&blocks::key(self.height, number)))
     }
 
-    fn decode(&self, rows: &HashMap<Vec<u8>, Vec<u8>>, genesis: &Genesis) -> Option<Block> {
-        let mut own_rows = Vec::new();
-        for key in self.block_keys() {
+    /// `rows` are authentic keys and values in TiKV.
+    pub(super) fn decode(
+        &self,
+        rows: &HashMap<Vec<u8>, Vec<u8>>,
+        genesis: &Genesis,
+    ) -> Option<Block> {
+        let row = |number: u16| {
+            let key = self.version.key(&blocks::key(self.height, number));
             let value = rows.get(&key)?.clone();
-            own_rows.push(self.version.to_row((key, value))?);
-        }
+            self.version.to_row((key, value))
+        };
+        let mut own_rows: Vec<_> = (0..CERTIFICATE).map_while(row).collect();
+        own_rows.push(row(CERTIFICATE)?);
         let bytes = blocks::join(&own_rows, self.height).ok()?;
         decode_block(&bytes, self.height, genesis).ok()
     }
 }
 
 /// The number of leading blocks that are small, and fit into a batch together.
-fn count_small_blocks(wanted: &[WantedBlock], rows: &HashMap<Vec<u8>, Vec<u8>>) -> usize {
+pub(super) fn count_small_blocks(
+    wanted: &[WantedBlock],
+    rows: &HashMap<Vec<u8>, Vec<u8>>,
+) -> usize {
     let mut count = 0;
     let mut total_bytes = 0;
     for block in wanted {
@@ -183,7 +187,7 @@ impl ReadAhead {
             self.buffered.clear();
             if height < last {
                 let heights = next_heights(height, last, self.previous_length);
-                self.buffered = tikv.read_batch(heights, genesis)?.blocks.into();
+                self.buffered = tikv.read_batch(heights, genesis)?.into();
                 self.previous_length = self.buffered.len();
             }
         }

@@ -7,10 +7,11 @@
 //! A missing or wrong key is written again, because it follows from a certified block; a foreign row is removed. A
 //! missing block is fetched from a peer ([`Scrub::repair`]), and a wrong index is rebuilt.
 //!
-//! A *pass* goes through the blocks in steps of one large block, or of a [batch](super::batch) of small blocks. A batch
-//! takes four calls to TiKV: two read it, and two look for *foreign* rows, whose [keyed hash](super::authenticated)
-//! shows that this validator did not write them. [`schedule`] runs passes in the background.
+//! A *pass* goes through the blocks in steps of one large block, or of a [batch](super::batch) of small blocks. A step
+//! [scans](scan) their keys once. That also shows *foreign* rows, whose [keyed hash](super::authenticated) proves that
+//! this validator did not write them. Only damage is read again. [`schedule`] runs passes in the background.
 
+mod scan;
 pub(super) mod schedule;
 
 use std::{collections::HashMap, ops::Range, path::PathBuf, sync::Arc};
@@ -22,6 +23,7 @@ use cairn_ledger::{
     state::StateHash,
 };
 
+use self::scan::{ScannedBlocks, scan_pages};
 use super::{
     authenticated::AuthenticatedKeys,
     backfill::{absent_after, last_in_sequence},
@@ -32,8 +34,6 @@ use super::{
 };
 use crate::{DamageCounts, Findings, Problem, Rows, StoreError, files::corrupt, index::Indexer};
 
-/// The least number of keys in a page of a scan. It is small, because each key may hold a whole piece of a large block.
-const PAGE_LENGTH_MIN: u32 = 16;
 /// The number of blocks after a damaged block that a step reads while they are damaged too.
 const DAMAGED_PER_STEP_MAX: u64 = 64;
 /// The maximum number of findings that are listed. All are counted.
@@ -202,7 +202,8 @@ impl Scrub {
             let all = families::family_range(letter);
             let kept = range_of_heights(letter, kept.clone());
             for range in [all.start..kept.start, kept.end..all.end] {
-                let read_bytes = self.remove_foreign_rows(range, PAGE_LENGTH_MIN, &mut pass.report);
+                let read_bytes =
+                    self.remove_foreign_rows(range, scan::page_length(0), &mut pass.report);
                 self.update_counters(pass);
                 if !pause(pass, StepSize { blocks: 0, bytes: read_bytes? }) {
                     return Ok(false);
@@ -225,37 +226,43 @@ impl Scrub {
         }
         let absent = absent_after(&self.index, Height(first.0 - 1));
         let mut step = StepSize::default();
-        let mut page_length = PAGE_LENGTH_MIN;
+        let mut may_have_foreign_rows = true;
         if absent.contains(&first) {
             pass.skip_to(absent.end);
         } else {
-            step.bytes = self.check_stored_blocks(pass)?;
+            let last = last_in_sequence(&self.index, first, pass.last);
+            let heights = next_heights(first, last, pass.previous_batch_length);
+            let read = || ScannedBlocks::read(&self.tikv, heights.clone(), self.blocks.genesis());
+            let scanned = self.signals.retry(read)?;
+            pass.previous_batch_length = scanned.small_blocks;
+            may_have_foreign_rows = scanned.has_foreign_rows || scanned.blocks.is_empty();
+            step.bytes = scanned.bytes + self.check_stored_blocks(&scanned, last, pass)?;
             step.blocks = pass.next.0 - first.0;
-            // One page covers the batch that was just checked: a small block has a piece and a certificate. The page
-            // has space for one more key, because only a page that is not full ends the scan.
-            page_length = page_length.max(2 * pass.previous_batch_length as u32 + 1);
         }
         assert!(pass.next > first, "every step advances the pass");
-        for letter in LETTERS {
-            let range = range_of_heights(letter, first..pass.next);
-            step.bytes += self.remove_foreign_rows(range, page_length, &mut pass.report)?;
+        if may_have_foreign_rows {
+            for letter in LETTERS {
+                let range = range_of_heights(letter, first..pass.next);
+                let page_length = scan::page_length(step.blocks);
+                step.bytes += self.remove_foreign_rows(range, page_length, &mut pass.report)?;
+            }
         }
         Ok(step)
     }
 
-    /// Checks a batch of small blocks, a large block, or consecutive damaged blocks. Returns their size.
-    fn check_stored_blocks(&self, pass: &mut Pass) -> Result<u64, StoreError> {
+    /// Checks the scanned blocks, or else consecutive damaged blocks up to `last`. Returns their size.
+    fn check_stored_blocks(
+        &self,
+        scanned: &ScannedBlocks,
+        last: Height,
+        pass: &mut Pass,
+    ) -> Result<u64, StoreError> {
         let first = pass.next;
-        let last = last_in_sequence(&self.index, first, pass.last);
-        let heights = next_heights(first, last, pass.previous_batch_length);
-        let read = || self.tikv.read_batch(heights.clone(), self.blocks.genesis());
-        let batch = self.signals.retry(read)?;
-        pass.previous_batch_length = batch.blocks.len();
         let mut bytes = 0;
-        for block in &batch.blocks {
-            bytes += self.check_block(block, Some(&batch.rows), pass)?;
+        for block in &scanned.blocks {
+            bytes += self.check_block(block, Some(&scanned.rows), pass)?;
         }
-        if batch.blocks.is_empty() {
+        if scanned.blocks.is_empty() {
             bytes += self.check_alone(pass)?;
             // A step takes consecutive damaged blocks together, so that they share one scan for foreign rows. They are
             // also marked together, so that the repair can ask a peer for all of them at once.
@@ -267,7 +274,7 @@ impl Scrub {
         Ok(bytes)
     }
 
-    /// Reads and checks the next block, which is large or damaged. Returns its size.
+    /// Reads and checks the next block, which may be damaged. Returns its size.
     fn check_alone(&self, pass: &mut Pass) -> Result<u64, StoreError> {
         let height = pass.next;
         match self.signals.retry(|| self.blocks.read_uncached(height)) {
@@ -399,15 +406,15 @@ impl Scrub {
     /// Removes the foreign rows of a range, which it scans in pages of `page_length` keys. Returns the bytes read.
     fn remove_foreign_rows(
         &self,
-        mut range: Range<Vec<u8>>,
+        range: Range<Vec<u8>>,
         page_length: u32,
         report: &mut ScrubReport,
     ) -> Result<u64, StoreError> {
-        let mut bytes = 0;
-        loop {
-            let page = self.signals.retry(|| self.tikv.scan_all(range.clone(), page_length))?;
-            bytes += page.iter().map(|scanned| scanned.bytes as u64).sum::<u64>();
-            let foreign = page.iter().filter(|scanned| !scanned.is_authentic);
+        let scan = |range: &Range<Vec<u8>>| {
+            self.signals.retry(|| self.tikv.scan_all(range.clone(), page_length))
+        };
+        scan_pages(range, page_length, scan, |page| {
+            let foreign = page.iter().filter(|scanned| scanned.value.is_none());
             let foreign: Vec<_> = foreign.map(|scanned| scanned.key.clone()).collect();
             for key in &foreign {
                 let key = self.tikv.describe_key(key);
@@ -421,12 +428,8 @@ impl Scrub {
                 self.tikv.remove_each(foreign)?;
                 self.findings.mark_repaired(Problem::WrongRow);
             }
-            let is_page_full = page.len() == page_length as usize;
-            match page.last() {
-                Some(last) if is_page_full => range.start = [&last.key[..], &[0]].concat(),
-                _ => return Ok(bytes),
-            }
-        }
+            Ok(())
+        })
     }
 
     /// Records a damaged block that was found by a read, and begins a scrub.

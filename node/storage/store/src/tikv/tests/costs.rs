@@ -111,6 +111,22 @@ fn the_blocks_before_a_snapshot_are_stored_in_one_write() {
 }
 
 #[test]
+fn a_scrub_downloads_each_block_once() {
+    let chain = SmallBlocks::stored(30);
+    let store = chain.open();
+    for block in 0..3 {
+        let note = |number: u32| format!("{block} {number} {}", "x".repeat(10_000));
+        let sign = |number| create(&key(1), &note(number), &[(&[key(1).public()], 1)]).bytes;
+        chain.federation.commit(&store, &Vec::from_iter((0..30).map(sign)));
+    }
+    let stored: usize = chain.keys.copy().values().map(Vec::len).sum();
+    chain.keys.read_bytes.store(0, Ordering::SeqCst);
+    assert_eq!(store.scrub().unwrap(), ScrubReport { blocks: 33, ..ScrubReport::default() });
+    let read = chain.keys.read_bytes.load(Ordering::SeqCst);
+    assert!(read <= stored as u64 * 11 / 10, "{read} of {stored} bytes");
+}
+
+#[test]
 fn small_blocks_are_read_in_batches_for_a_peer_a_scrub_and_a_new_index() {
     let chain = SmallBlocks::stored(BLOCKS);
     let store = chain.open();

@@ -23,6 +23,8 @@ pub(super) struct MemoryKeys {
     pub(super) calls_left: AtomicI64,
     /// The number of calls so far.
     pub(super) calls: AtomicU64,
+    /// The bytes of the values that reads have returned.
+    pub(super) read_bytes: AtomicU64,
     /// Only one call fails.
     fails_once: AtomicBool,
     /// Reads of single keys fail. Scans and writes go on.
@@ -36,6 +38,7 @@ impl MemoryKeys {
             rows: Mutex::default(),
             calls_left,
             calls: AtomicU64::new(0),
+            read_bytes: AtomicU64::new(0),
             fails_once: AtomicBool::new(false),
             fails_gets: AtomicBool::new(false),
         })
@@ -56,6 +59,11 @@ impl MemoryKeys {
             return Ok(());
         }
         Err(StoreError::Unreachable("the fuse is out".to_owned()))
+    }
+
+    fn read(&self, value: &[u8]) -> Vec<u8> {
+        self.read_bytes.fetch_add(value.len() as u64, Ordering::SeqCst);
+        value.to_vec()
     }
 
     pub(super) fn copy(&self) -> BTreeMap<Vec<u8>, Vec<u8>> {
@@ -80,7 +88,7 @@ impl RemoteKeys for MemoryKeys {
         let rows = self.rows.lock();
         Ok(keys
             .into_iter()
-            .filter_map(|key| Some((key.clone(), rows.get(&key)?.clone())))
+            .filter_map(|key| Some((key.clone(), self.read(rows.get(&key)?))))
             .collect())
     }
 
@@ -90,7 +98,7 @@ impl RemoteKeys for MemoryKeys {
             return Ok(Vec::new());
         }
         let rows = self.rows.lock();
-        let found = rows.range(range).map(|(key, value)| (key.clone(), value.clone()));
+        let found = rows.range(range).map(|(key, value)| (key.clone(), self.read(value)));
         Ok(found.take(most as usize).collect())
     }
 
