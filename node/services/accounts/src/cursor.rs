@@ -2,19 +2,25 @@
 //!
 //! Requests wake it, and commits do not, so that an unused index costs nothing. That is why it has its own loop.
 //!
-//! A request waits for the newest blocks, so the thread adds those at the normal priority. Long work runs on a second
-//! thread with a low priority: checking the files, catching up from far behind, and flushing.
+//! Blocks pass through a pipeline: [`read_ahead`] prepares them, this thread adds them, and the [`flusher`] writes their
+//! rows.
+//!
+//! A request waits for the newest blocks, so the thread adds those at the normal priority. Long work runs on other
+//! threads with a low priority: opening the files, catching up from far behind, and flushing.
+
+mod flusher;
+mod read_ahead;
 
 use std::{
     fmt::Display,
-    fs,
+    fs, io,
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    thread,
+    thread::{self, Scope},
     time::Duration,
 };
 
@@ -25,11 +31,11 @@ use cairn_telemetry::metrics::{Metrics, value_of};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use self::{flusher::Flusher, read_ahead::ReadAhead};
 use crate::{
     AccountsAt, AccountsSettings, DIRECTORY, NotIndexed,
     rows::{FORMAT, LastBlock},
-    source::postings,
-    table::{FREE_BYTES_MIN, IndexError, Result, Table},
+    table::{Check, FREE_BYTES_MIN, IndexError, Result, Table},
     writer::{LAST_BLOCK, add_block},
 };
 
@@ -91,7 +97,7 @@ pub fn remove_if_unusable(
     directory: &Path,
     store: &dyn StoreReader,
 ) -> std::result::Result<Option<String>, StoreError> {
-    match catching(|| open(Some(directory), store).map(drop)) {
+    match catching(|| open(Some(directory), store, Check::Full).map(drop)) {
         Err(IndexError::Unusable(why)) => remove(directory).map(|()| Some(why)),
         // The first use checks it again.
         Err(IndexError::Transient(_)) | Ok(()) => Ok(None),
@@ -108,12 +114,17 @@ pub(crate) struct Cursor {
 impl Cursor {
     pub(crate) fn run(self) {
         let mut last_rebuild: Option<Stopwatch> = None;
+        let mut check = Check::Quick;
         while self.goes_on() {
             if !self.is_in_use() {
                 thread::park();
                 continue;
             }
-            let ended = catching(|| self.follow());
+            let ended = catching(|| self.follow(check));
+            // The failure of an open table, such as of a compaction, may come from a damaged file.
+            if self.shared.progress.borrow().table.is_some() {
+                check = Check::Full;
+            }
             self.close();
             match ended {
                 Ok(()) => {}
@@ -134,70 +145,81 @@ impl Cursor {
     }
 
     /// Opens the table and adds blocks, until the validator stops or the table must be opened again.
-    fn follow(&self) -> Result<()> {
+    fn follow(&self, check: Check) -> Result<()> {
         let directory = self.settings.directory.as_deref();
         let (table, mut height) = if directory.is_some_and(Path::exists) {
-            in_background(|| open(directory, &*self.store))?
+            in_background(|| open(directory, &*self.store, check))?
         } else {
-            open(directory, &*self.store)?
+            open(directory, &*self.store, check)?
         };
         let table = Arc::new(table);
         self.publish(&table, height);
-        while self.goes_on() {
-            table.check()?;
-            if !self.needs_block_after(height) {
-                in_background(|| flush_unless_full(&table))?;
-                // The flush may have consumed the wake-up of a request, and the end of its thread leaves a false one.
-                while self.goes_on() && !self.needs_block_after(height) {
-                    thread::park();
-                }
-            } else if height >= self.store.tip().height {
-                thread::park_timeout(POLL);
-            } else if let Some(obstacle) = self.advance(&table, &mut height)? {
-                self.back_off(&obstacle);
-            }
-        }
-        flush_unless_full(&table).map(drop)
-    }
-
-    /// Adds one or more blocks after `height`, at the priority that suits them. Returns an obstacle that leaves the
-    /// table usable.
-    fn advance(&self, table: &Arc<Table>, height: &mut Height) -> Result<Option<StoreError>> {
-        if !self.is_far_behind(*height) && !table.needs_flush() {
-            return self.add_next(table, height);
-        }
-        in_background(|| {
-            loop {
-                if let Some(obstacle) = self.add_next(table, height)? {
-                    return Ok(Some(obstacle));
-                }
-                if !self.is_far_behind(*height)
-                    || !self.needs_block_after(*height)
-                    || !self.goes_on()
-                {
-                    return Ok(None);
-                }
+        thread::scope(|scope| {
+            let mut flusher = Flusher::start(scope, &table)?;
+            while self.goes_on() {
                 table.check()?;
+                if !self.needs_block_after(height) {
+                    flusher.finish()?;
+                    // The flush may have consumed the wake-up of a request, or left a false one.
+                    while self.goes_on() && !self.needs_block_after(height) {
+                        thread::park();
+                    }
+                    continue;
+                }
+                let is_far_behind = self.is_far_behind(height);
+                let mut add = || self.add_blocks(&table, &mut flusher, &mut height, is_far_behind);
+                let obstacle = if is_far_behind { in_background(add) } else { add() };
+                if let Some(obstacle) = obstacle? {
+                    self.back_off(&obstacle);
+                }
             }
+            flusher.finish()
         })
     }
 
-    /// Adds the block after `height` and publishes it, or returns an obstacle that leaves the table usable.
-    fn add_next(&self, table: &Arc<Table>, height: &mut Height) -> Result<Option<StoreError>> {
-        if table.needs_flush()
-            && let Some(full) = flush_unless_full(table)?
-        {
-            return Ok(Some(full));
-        }
-        // The store is read first, because its errors must not leave a part of a block in the table.
-        let block = self.store.block_to_follow(height.next());
-        match block.and_then(|block| Ok((postings(&*self.store, &block)?, block))) {
-            Ok((postings, block)) => add_block(table, &block.header, postings)?,
-            Err(error) => return Ok(Some(error)),
-        }
-        *height = height.next();
-        self.publish(table, *height);
-        Ok(None)
+    /// Adds and publishes the blocks after `height` while they are needed, and are the old ones or the newest, as
+    /// `is_far_behind` says. Returns an obstacle that leaves the table usable.
+    fn add_blocks(
+        &self,
+        table: &Arc<Table>,
+        flusher: &mut Flusher<'_>,
+        height: &mut Height,
+        is_far_behind: bool,
+    ) -> Result<Option<StoreError>> {
+        thread::scope(|scope| {
+            let read_ahead = ReadAhead::start(scope, &*self.store, table, *height)?;
+            while self.goes_on() && self.needs_block_after(*height) {
+                table.check()?;
+                if self.is_far_behind(*height) != is_far_behind {
+                    break;
+                }
+                let tip = self.store.tip().height;
+                let limit =
+                    if is_far_behind { Height(tip.0.saturating_sub(NEWEST_BLOCKS)) } else { tip };
+                if *height >= limit {
+                    thread::park_timeout(POLL);
+                    continue;
+                }
+                let batch = read_ahead.next(limit)?;
+                for block in batch.blocks {
+                    if table.needs_flush() {
+                        match flusher.begin() {
+                            Err(IndexError::Transient(full @ StoreError::Full { .. })) => {
+                                return Ok(Some(full));
+                            }
+                            begun => begun?,
+                        }
+                    }
+                    add_block(table, block)?;
+                    *height = height.next();
+                    self.publish(table, *height);
+                }
+                if batch.obstacle.is_some() {
+                    return Ok(batch.obstacle);
+                }
+            }
+            Ok(None)
+        })
     }
 
     fn publish(&self, table: &Arc<Table>, height: Height) {
@@ -263,8 +285,12 @@ impl Cursor {
 }
 
 /// Opens a table whose last block is a block of the store, and returns that height.
-fn open(directory: Option<&Path>, store: &dyn StoreReader) -> Result<(Table, Height)> {
-    let table = Table::open(directory)?;
+fn open(
+    directory: Option<&Path>,
+    store: &dyn StoreReader,
+    check: Check,
+) -> Result<(Table, Height)> {
+    let table = Table::open(directory, check)?;
     // Other formats begin this row with their number too, and continue differently.
     let format = table.bytes(LAST_BLOCK)?.and_then(|row| row.first().copied());
     if let Some(format) = format.filter(|it| *it != FORMAT) {
@@ -284,28 +310,28 @@ fn open(directory: Option<&Path>, store: &dyn StoreReader) -> Result<(Table, Hei
     Ok((table, last.height))
 }
 
-/// Returns the error of a full disk as a value, because the rows in memory still answer.
-fn flush_unless_full(table: &Table) -> Result<Option<StoreError>> {
-    match table.flush() {
-        Err(IndexError::Transient(full @ StoreError::Full { .. })) => Ok(Some(full)),
-        flushed => flushed.map(|()| None),
-    }
-}
-
 /// Runs long work at a low priority, and waits for it. The tree is opened by such work, so its thread for compactions
 /// inherits that priority.
 fn in_background<T: Send>(work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
-    run_with_nice("accounts", BACKGROUND_NICE, work).map_err(|source| StoreError::Io {
-        doing: "starting a thread",
-        path: DIRECTORY.to_owned(),
-        source,
-    })?
+    run_with_nice("accounts", BACKGROUND_NICE, work).map_err(not_started)?
+}
+
+fn spawn<'s>(scope: &'s Scope<'s, '_>, name: &str, work: impl FnOnce() + Send + 's) -> Result<()> {
+    thread::Builder::new().name(name.to_owned()).spawn_scoped(scope, work).map_err(not_started)?;
+    Ok(())
+}
+
+pub(crate) fn not_started(source: io::Error) -> StoreError {
+    StoreError::Io { doing: "starting a thread", path: DIRECTORY.to_owned(), source }
 }
 
 /// The tree is a library, which may panic on damaged files.
 fn catching(work: impl FnOnce() -> Result<()>) -> Result<()> {
-    catch_unwind(AssertUnwindSafe(work))
-        .unwrap_or_else(|_| Err(IndexError::Unusable("it cannot be read".to_owned())))
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|_| Err(panicked()))
+}
+
+fn panicked() -> IndexError {
+    IndexError::Unusable("it cannot be read".to_owned())
 }
 
 pub(crate) fn remove(path: &Path) -> std::result::Result<(), StoreError> {

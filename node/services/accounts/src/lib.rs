@@ -10,8 +10,8 @@
 //! * `names`: the numbers by which rows name keys and assets.
 //! * `series`: a value at any height. `roster`: a list at any height.
 //! * `posting`: a transaction's effect on each key. `source` gets it from the store, `writer` turns it into rows, and
-//!   `reader` reads them.
-//! * `cursor`: the thread that opens the table and adds blocks.
+//!   `reader` reads them. `prefetch` reads the writer's rows in advance.
+//! * `cursor`: the threads that open the table and add blocks.
 //! * `unindexed`: balances from the store alone, while the index is behind.
 
 use std::{
@@ -31,6 +31,7 @@ pub mod csv;
 mod cursor;
 mod names;
 mod posting;
+mod prefetch;
 mod reader;
 mod roster;
 mod rows;
@@ -94,12 +95,8 @@ impl Accounts {
             Cursor { shared: Arc::clone(&shared), settings, store: Arc::clone(&store), metrics };
         let started =
             thread::Builder::new().name("accounts".to_owned()).spawn(move || cursor.run());
-        let failed = |source| StoreError::Io {
-            doing: "starting a thread",
-            path: DIRECTORY.to_owned(),
-            source,
-        };
-        Ok(Self { shared, cursor: Mutex::new(Some(started.map_err(failed)?)), store: Some(store) })
+        let cursor = Mutex::new(Some(started.map_err(cursor::not_started)?));
+        Ok(Self { shared, cursor, store: Some(store) })
     }
 
     /// Removes the index of a node that prunes: it would grow with the history, and could not be rebuilt.
@@ -143,7 +140,7 @@ impl Accounts {
         self.shared.is_stopping.store(true, Ordering::Relaxed);
         let Some(cursor) = self.cursor.lock().take() else { return };
         cursor.thread().unpark();
-        // Ignore a panic: the next start checks the files.
+        // Ignore a panic: a flush is atomic.
         let _ = cursor.join();
     }
 }

@@ -5,7 +5,7 @@ use crate::{
     table::{Result, Table},
 };
 
-const COUNT: &[u8] = &[Family::Count as u8];
+pub(crate) const COUNT: &[u8] = &[Family::Count as u8];
 
 /// The number of a key or an asset; `None` if no row names it.
 pub(crate) fn number_of(table: &Table, name: &[u8; 32]) -> Result<Option<u64>> {

@@ -56,6 +56,14 @@ pub(crate) struct Posting {
     pub(crate) home: Option<AssetHome>,
 }
 
+/// What a posting changes, given the outputs that it spends.
+pub(crate) struct Changes {
+    /// What each holder gains or loses, sorted by the holders.
+    pub(crate) holdings: Vec<(Owners, i128)>,
+    /// The movement of each key whose balance changes, sorted by the keys. It lacks `balance` and `home`.
+    pub(crate) movements: Vec<(PublicKey, Movement)>,
+}
+
 /// The part of one key in a transaction.
 #[derive(Default)]
 struct Part {
@@ -125,24 +133,28 @@ impl Posting {
         Some(posting)
     }
 
-    /// What each holder gains or loses. `spent` has the outputs of the inputs.
-    pub(crate) fn net<'a>(&'a self, spent: &'a [Shares]) -> BTreeMap<&'a Owners, i128> {
-        let mut net = BTreeMap::new();
+    /// `spent` has the outputs of the inputs.
+    pub(crate) fn changes(&self, spent: &[Shares], decided: DecisionTime) -> Changes {
+        let holdings = self.net(spent);
+        let movements = self.movements(self.parts(spent, &holdings), decided);
+        Changes { holdings, movements }
+    }
+
+    fn net(&self, spent: &[Shares]) -> Vec<(Owners, i128)> {
+        let mut net = BTreeMap::<&Owners, i128>::new();
         let created = self.outputs.iter().map(|(_, it)| (it, 1));
         for (Shares { owners, amount }, sign) in spent.iter().map(|it| (it, -1)).chain(created) {
             *net.entry(owners).or_default() += sign * i128::from(*amount);
         }
-        net.retain(|_, amount| *amount != 0);
-        net
+        let changed = net.into_iter().filter(|(_, amount)| *amount != 0);
+        changed.map(|(owners, amount)| (owners.clone(), amount)).collect()
     }
 
-    /// The movement of each key whose balance changes. It lacks `balance` and `home`.
-    pub(crate) fn movements(
+    fn movements(
         &self,
-        spent: &[Shares],
+        mut parts: BTreeMap<PublicKey, Part>,
         decided: DecisionTime,
     ) -> Vec<(PublicKey, Movement)> {
-        let mut parts = self.parts(spent);
         parts.retain(|_, part| part.net != Amounts::default());
         let keys =
             |is: fn(&Part) -> bool| parts.iter().filter(move |(_, it)| is(it)).map(|(key, _)| key);
@@ -181,14 +193,14 @@ impl Posting {
         parts.iter().map(movement).collect()
     }
 
-    fn parts(&self, spent: &[Shares]) -> BTreeMap<PublicKey, Part> {
+    fn parts(&self, spent: &[Shares], holdings: &[(Owners, i128)]) -> BTreeMap<PublicKey, Part> {
         let mut parts = BTreeMap::<PublicKey, Part>::new();
-        for (owners, amount) in self.net(spent) {
+        for (owners, amount) in holdings {
             for key in &owners.keys {
                 let part = parts.entry(*key).or_default();
-                owners.credit(key, amount, &mut part.net);
+                owners.credit(key, *amount, &mut part.net);
                 part.partners.extend(owners.parties().into_iter().flatten());
-                if owners.receiver.is_some() && amount > 0 {
+                if owners.receiver.is_some() && *amount > 0 {
                     part.escrow = Some(MovementKind::Escrowed);
                 }
             }

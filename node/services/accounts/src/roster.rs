@@ -16,7 +16,7 @@ use crate::{
 const FANOUT: u64 = 16;
 
 /// The level of the members themselves. The nodes above them begin at 1.
-const MEMBERS: u8 = 0;
+pub(crate) const MEMBERS: u8 = 0;
 
 /// The children of a node that have left, each with that height.
 type Node = Vec<(u8, Height)>;
@@ -27,7 +27,7 @@ pub(crate) struct Roster<'t>(pub(crate) &'t Table, pub(crate) Vec<u8>);
 impl Roster<'_> {
     /// Adds a member, and returns its number.
     pub(crate) fn enter(self, member: impl Row, height: Height) -> Result<u64> {
-        let number: u64 = self.0.get(&self.1)?.unwrap_or(0);
+        let number: u64 = self.0.get_and_cache(&self.1)?.unwrap_or(0);
         self.0.put(&self.key(MEMBERS, number), &(height, member));
         self.0.put(&self.1, &(number + 1));
         Ok(number)
@@ -36,7 +36,7 @@ impl Roster<'_> {
     pub(crate) fn leave(&self, mut number: u64, height: Height) -> Result<()> {
         for level in 1.. {
             let key = self.key(level, number / FANOUT);
-            let mut node: Node = self.0.get(&key)?.unwrap_or_default();
+            let mut node: Node = self.0.get_and_cache(&key)?.unwrap_or_default();
             node.push(((number % FANOUT) as u8, height));
             self.0.put(&key, &node);
             if node.len() < FANOUT as usize {
@@ -45,6 +45,11 @@ impl Roster<'_> {
             number /= FANOUT;
         }
         Ok(())
+    }
+
+    /// Reads the row that [`Self::leave`] always needs into the cache.
+    pub(crate) fn prefetch_leaving(&self, number: u64) {
+        self.0.prefetch(&self.key(1, number / FANOUT));
     }
 
     /// Up to `most` members at a height, from the number `from` on.

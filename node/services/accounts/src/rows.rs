@@ -10,6 +10,8 @@ use cairn_ledger::{
     limits::BLOCK_TRANSACTIONS_MAX,
 };
 
+use crate::roster::MEMBERS;
+
 /// The version of all keys and values, of their meaning, and of the options with which the tree was created. An index
 /// with another version is rebuilt.
 pub(crate) const FORMAT: u8 = 4;
@@ -55,22 +57,41 @@ pub(crate) enum Family {
 }
 
 impl Family {
-    /// Whether a row is of a family that the writer looks up for most transactions, and that is never scanned.
+    /// Whether a row is of a kind that the writer looks up for most transactions, and that is never scanned.
     pub(crate) fn is_cached(key: &[u8]) -> bool {
         let cached = [Self::Count, Self::Number, Self::Account, Self::Holding, Self::Supply];
-        cached.into_iter().any(|family| key.first() == Some(&(family as u8)))
+        if Self::is_among(key, [Self::Assets, Self::Holders]) {
+            // The level follows the number of the key or the asset. The writer never reads the members.
+            return key.get(2 + usize::from(key[1])) != Some(&MEMBERS);
+        }
+        Self::is_among(key, cached)
+    }
+
+    /// The greatest number of a key or an asset in the key of a [cached](Self::is_cached) row, if it has any.
+    pub(crate) fn greatest_name(key: &[u8]) -> Option<u64> {
+        let mut numbers = Reader::new("key of the index of accounts", key.get(1..)?);
+        if Self::is_among(key, [Self::Account]) {
+            <(u64, u64)>::read(&mut numbers).ok().map(|(owner, asset)| owner.max(asset))
+        } else if Self::is_among(key, [Self::Holding, Self::Supply, Self::Assets, Self::Holders]) {
+            u64::read(&mut numbers).ok()
+        } else {
+            None
+        }
     }
 
     /// Whether a row is of a family that is read by ranges of keys.
     pub(crate) fn is_scanned(key: &[u8]) -> bool {
-        let scanned = [Self::Movement, Self::MovementOfKey, Self::Version];
-        scanned.into_iter().any(|family| key.first() == Some(&(family as u8)))
+        Self::is_among(key, [Self::Movement, Self::MovementOfKey, Self::Version])
     }
 
     pub(crate) fn key(self, of: &impl Row) -> Vec<u8> {
         let mut writer = Writer::with_capacity(80);
         of.write(writer.u8(self as u8));
         writer.finish()
+    }
+
+    fn is_among<const N: usize>(key: &[u8], families: [Self; N]) -> bool {
+        families.into_iter().any(|family| key.first() == Some(&(family as u8)))
     }
 }
 

@@ -1,17 +1,21 @@
 //! Sorted rows with one writer. The newest are in memory, until a flush adds all of them to an LSM tree in one
 //! atomic step. There is no journal: after a crash, the blocks since the last flush are read again.
 //!
-//! The rows that most transactions need stay in a cache after a flush, so that the writer seldom reads the tree.
+//! A flush first *freezes* the new rows, so that another thread can write them while the writer goes on. A read looks
+//! at the new rows, the frozen ones, a [`cache`] of the tree, and the tree. Rows move in the same order, so a concurrent
+//! flush hides none.
 
+mod cache;
+mod memtable;
+
+#[cfg(test)]
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::{
     collections::BTreeMap,
     fmt::Display,
-    ops::{Bound, RangeInclusive},
+    ops::RangeInclusive,
     path::{Path, PathBuf},
-    sync::{
-        OnceLock,
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
+    sync::{Arc, OnceLock},
 };
 
 use cairn_base::files::{self, RESERVE_BYTES, check_room};
@@ -21,21 +25,21 @@ use cairn_store::{
     sorted::{self, take_in_order},
 };
 use fjall::{Database, Keyspace, PersistMode, Slice};
-use foldhash::HashMap;
 use parking_lot::RwLock;
 
-use crate::rows::{Family, Row, encode};
+use self::{cache::Cache, memtable::Memtable};
+use crate::{
+    names::COUNT,
+    rows::{Family, Row, encode},
+};
 
 const CACHE_BYTES: u64 = 8 << 20;
 
 /// The memory of new rows from which a flush is due.
 const FLUSH_BYTES: usize = 32 << 20;
 
-/// A flush empties the cache if it has more rows. A key with one asset needs two.
-const CACHED_ROWS_MAX: usize = 300_000;
-
-/// The memory of a row besides its key and value.
-const ROW_OVERHEAD_BYTES: usize = 100;
+/// A file up to this size is always checked when the table is opened.
+const SMALL_FILE_BYTES_MAX: u64 = 64 << 10;
 
 /// The free space that a flush needs, so that the index does not make the validator refuse transactions.
 pub(crate) const FREE_BYTES_MIN: u64 = 4 * RESERVE_BYTES;
@@ -64,11 +68,20 @@ impl From<IndexError> for StoreError {
 
 pub(crate) type Result<T> = std::result::Result<T, IndexError>;
 
-/// The value of a row in the cache.
-struct Cached {
-    value: Slice,
-    /// Whether the tree lacks it.
-    is_new: bool,
+/// The files that are compared with their checksums when a table is opened. Every later read checks what it reads.
+#[derive(Clone, Copy)]
+pub(crate) enum Check {
+    /// The list of files, and the small ones.
+    Quick,
+    Full,
+}
+
+/// The rows that are not in the tree.
+#[derive(Default)]
+struct Unflushed {
+    new: Memtable,
+    /// Earlier rows, which are being written.
+    frozen: Option<Arc<Memtable>>,
 }
 
 #[derive(Default)]
@@ -76,12 +89,8 @@ pub(crate) struct Table {
     directory: Option<PathBuf>,
     /// The first flush creates it.
     tree: OnceLock<(Keyspace, Database)>,
-    /// The new rows of the families that are [scanned](Family::is_scanned).
-    recent: RwLock<BTreeMap<Slice, Slice>>,
-    /// The other new rows, and those that [stay](Family::is_cached) after a flush.
-    cache: RwLock<HashMap<Slice, Cached>>,
-    /// By how much both have grown since the last flush.
-    recent_bytes: AtomicUsize,
+    unflushed: RwLock<Unflushed>,
+    cache: RwLock<Cache>,
     damage: OnceLock<String>,
     /// The number of rows that were requested.
     #[cfg(test)]
@@ -92,8 +101,7 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    /// Opens a table, and compares its files with their checksums.
-    pub(crate) fn open(directory: Option<&Path>) -> Result<Self> {
+    pub(crate) fn open(directory: Option<&Path>, check: Check) -> Result<Self> {
         let table = Self { directory: directory.map(Path::to_owned), ..Self::default() };
         if let Some(directory) = directory
             && files::exists(directory)
@@ -107,7 +115,12 @@ impl Table {
                 }
             };
             let (rows, _) = table.open_tree(directory).map_err(failed)?;
-            sorted::verify_checksums(rows).map_err(|error| failed(error.into()))?;
+            let file_bytes_max = match check {
+                Check::Quick => SMALL_FILE_BYTES_MAX,
+                Check::Full => u64::MAX,
+            };
+            sorted::verify_files_up_to(rows, file_bytes_max)
+                .map_err(|error| failed(error.into()))?;
         }
         Ok(table)
     }
@@ -117,22 +130,33 @@ impl Table {
     }
 
     pub(crate) fn bytes(&self, key: &[u8]) -> Result<Option<Slice>> {
-        // Memory comes first, so that a concurrent flush hides no row.
-        self.in_memory(key).map_or_else(|| self.in_tree(key), |found| Ok(Some(found)))
+        match self.in_memory(key) {
+            Some(value) => Ok(Some(value)),
+            None => {
+                // The lock is released before the tree is read.
+                let cached = self.cache.read().get(key);
+                cached.or_else(|_| self.in_tree(key))
+            }
+        }
     }
 
-    /// Like [`Self::get`], but a row of a cached family stays in memory. Only the writer calls it: another thread
-    /// could cache a value that has been replaced meanwhile.
+    /// Like [`Self::get`], but a row of a cached family stays in memory. Requests do not call it, so that they cannot
+    /// displace the rows of the writer.
     pub(crate) fn get_and_cache<T: Row>(&self, key: &[u8]) -> Result<Option<T>> {
-        if let Some(value) = self.in_memory(key) {
-            return self.decode(&value).map(Some);
-        }
-        let Some(value) = self.in_tree(key)? else { return Ok(None) };
-        let row = self.decode(&value)?;
-        if Family::is_cached(key) {
-            self.insert(key, Cached { value, is_new: false });
-        }
-        Ok(Some(row))
+        let value = match self.in_memory(key) {
+            Some(value) => Some(value),
+            None => self.through_cache(key)?,
+        };
+        value.map(|bytes| self.decode(&bytes)).transpose()
+    }
+
+    /// Reads a row of the tree into the cache. The result may be outdated, and is `None` after an error.
+    pub(crate) fn prefetch(&self, key: &[u8]) -> Option<Slice> {
+        self.through_cache(key).ok()?
+    }
+
+    pub(crate) fn has_tree(&self) -> bool {
+        self.tree.get().is_some()
     }
 
     /// A row to which another row refers.
@@ -149,15 +173,16 @@ impl Table {
     ) -> Result<Vec<T>> {
         #[cfg(test)]
         self.reads.fetch_add(most, Relaxed);
-        assert!(Family::is_scanned(keys.start()), "only these rows are sorted in memory");
         if keys.is_empty() {
             return Ok(Vec::new());
         }
-        let bounds = (Bound::Included(&keys.start()[..]), Bound::Included(&keys.end()[..]));
-        let mut found: BTreeMap<Slice, Slice> =
-            take_in_order(self.recent.read().range::<[u8], _>(bounds), backwards, most)
-                .map(|(key, value)| (key.clone(), value.clone()))
-                .collect();
+        let mut found = BTreeMap::new();
+        {
+            let Unflushed { new, frozen } = &*self.unflushed.read();
+            for rows in frozen.as_deref().into_iter().chain([new]) {
+                found.extend(take_in_order(rows.range(&keys), backwards, most));
+            }
+        }
         if let Some((rows, _)) = self.tree.get() {
             for row in take_in_order(rows.range(keys), backwards, most) {
                 let (key, value) = row.into_inner().map_err(|it| self.failed("reading", it))?;
@@ -168,17 +193,35 @@ impl Table {
     }
 
     pub(crate) fn put(&self, key: &[u8], value: &impl Row) {
-        self.insert(key, Cached { value: encode(value).into(), is_new: true });
+        let value = encode(value).into();
+        self.unflushed.write().new.insert(key, value);
     }
 
     pub(crate) fn needs_flush(&self) -> bool {
-        self.recent_bytes.load(Relaxed) >= FLUSH_BYTES
+        self.directory.is_some() && self.unflushed.read().new.bytes() >= FLUSH_BYTES
     }
 
-    /// Moves the rows in memory to the disk. After an error they stay in memory.
-    pub(crate) fn flush(&self) -> Result<()> {
-        let has_rows = self.recent_bytes.load(Relaxed) > 0;
-        let Some(directory) = self.directory.as_deref().filter(|_| has_rows) else { return Ok(()) };
+    pub(crate) fn has_frozen_rows(&self) -> bool {
+        self.unflushed.read().frozen.is_some()
+    }
+
+    /// Sets the new rows aside for [`Self::write_frozen`]. Only the writer calls it, between blocks.
+    pub(crate) fn freeze(&self) {
+        let Unflushed { new, frozen } = &mut *self.unflushed.write();
+        assert!(frozen.is_none(), "the previous rows are written");
+        if self.directory.is_some() && new.bytes() > 0 {
+            let is_busy = new.bytes() >= FLUSH_BYTES;
+            let empty = if is_busy { new.with_same_capacity() } else { Memtable::default() };
+            *frozen = Some(Arc::new(std::mem::replace(new, empty)));
+        }
+    }
+
+    /// Moves the frozen rows to the disk. After an error they stay in memory.
+    pub(crate) fn write_frozen(&self) -> Result<()> {
+        let frozen = self.unflushed.read().frozen.clone();
+        let (Some(directory), Some(frozen)) = (self.directory.as_deref(), frozen) else {
+            return Ok(());
+        };
         let volume = directory.ancestors().find(|it| it.exists()).unwrap_or(directory);
         check_room(volume, FREE_BYTES_MIN).map_err(|it| self.failed("writing", it.into()))?;
         let (rows, database) =
@@ -187,27 +230,23 @@ impl Table {
         database
             .persist(PersistMode::Buffer)
             .map_err(|it| sorted::store_error("compacting", directory, it))?;
-        sorted::ingest(rows, self.new_rows()).map_err(|it| self.failed("writing", it))?;
-        // The rows are freed after the locks are released.
-        let _flushed = std::mem::take(&mut *self.recent.write());
-        let _evicted = {
-            let mut cache = self.cache.write();
-            let others: Vec<_> = cache.extract_if(|key, _| !Family::is_cached(key)).collect();
-            cache.values_mut().for_each(|it| it.is_new = false);
-            (others, (cache.len() > CACHED_ROWS_MAX).then(|| std::mem::take(&mut *cache)))
-        };
-        self.recent_bytes.store(0, Relaxed);
+        sorted::ingest(rows, frozen.sorted_rows())
+            .map_err(|error| self.failed("writing", error))?;
+        self.cache.write().update(&frozen);
+        self.unflushed.write().frozen = None;
         Ok(())
     }
 
+    #[cfg(test)]
+    pub(crate) fn flush(&self) -> Result<()> {
+        self.freeze();
+        self.write_frozen()
+    }
+
     /// The rows that the next flush writes.
+    #[cfg(test)]
     pub(crate) fn new_rows(&self) -> Vec<(Slice, Slice)> {
-        let mut rows: Vec<_> =
-            self.recent.read().iter().map(|(key, it)| (key.clone(), it.clone())).collect();
-        let cache = self.cache.read();
-        let changed = cache.iter().filter(|(_, it)| it.is_new);
-        rows.extend(changed.map(|(key, it)| (key.clone(), it.value.clone())));
-        rows
+        self.unflushed.read().new.sorted_rows()
     }
 
     /// Fails if any thread has found damage.
@@ -223,11 +262,29 @@ impl Table {
     fn in_memory(&self, key: &[u8]) -> Option<Slice> {
         #[cfg(test)]
         self.reads.fetch_add(1, Relaxed);
-        if Family::is_scanned(key) {
-            self.recent.read().get(key).cloned()
-        } else {
-            self.cache.read().get(key).map(|it| it.value.clone())
+        let Unflushed { new, frozen } = &*self.unflushed.read();
+        new.get(key).or_else(|| frozen.as_ref()?.get(key)).cloned()
+    }
+
+    /// What the tree has under a key.
+    fn through_cache(&self, key: &[u8]) -> Result<Option<Slice>> {
+        if !self.has_tree() || !Family::is_cached(key) {
+            return self.in_tree(key);
         }
+        let miss = match self.cache.read().get(key) {
+            Ok(value) => return Ok(value),
+            Err(miss) => miss,
+        };
+        // The tree has no row of a key or an asset that got its number after the last flush.
+        if let Some(name) = Family::greatest_name(key) {
+            let Some(count) = self.through_cache(COUNT)? else { return Ok(None) };
+            if name >= self.decode::<u64>(&count)? {
+                return Ok(None);
+            }
+        }
+        let value = self.in_tree(key)?;
+        self.cache.write().fill(&miss, key, value.clone());
+        Ok(value)
     }
 
     fn in_tree(&self, key: &[u8]) -> Result<Option<Slice>> {
@@ -235,18 +292,6 @@ impl Table {
         #[cfg(test)]
         self.tree_reads.fetch_add(1, Relaxed);
         rows.get(key).map_err(|it| self.failed("reading", it))
-    }
-
-    fn insert(&self, key: &[u8], row: Cached) {
-        let bytes = key.len() + row.value.len() + ROW_OVERHEAD_BYTES;
-        let is_added = if Family::is_scanned(key) {
-            self.recent.write().insert(key.into(), row.value).is_none()
-        } else {
-            self.cache.write().insert(key.into(), row).is_none()
-        };
-        if is_added {
-            self.recent_bytes.fetch_add(bytes, Relaxed);
-        }
     }
 
     fn open_tree(&self, directory: &Path) -> fjall::Result<&(Keyspace, Database)> {
@@ -258,7 +303,7 @@ impl Table {
         Ok(self.tree.get_or_init(|| (rows, database)))
     }
 
-    fn decode<T: Row>(&self, bytes: &[u8]) -> Result<T> {
+    pub(crate) fn decode<T: Row>(&self, bytes: &[u8]) -> Result<T> {
         let mut reader = Reader::new("row of the index of accounts", bytes);
         let row = T::read(&mut reader).and_then(|row| reader.finish().map(|()| row));
         row.map_err(|error| self.unusable(error))
@@ -284,12 +329,12 @@ mod tests {
     fn filters_stay_on_disk() {
         let name = format!("cairn-accounts-filters-{}", std::process::id());
         let directory = std::env::temp_dir().join(name);
-        let table = Table::open(Some(&directory)).unwrap();
+        let table = Table::open(Some(&directory), Check::Full).unwrap();
         let rows = (0..20_000_u32).map(|it| (it.to_be_bytes().into(), Slice::from([1])));
         sorted::ingest(&table.open_tree(&directory).unwrap().0, rows.collect()).unwrap();
         drop(table);
 
-        let table = Table::open(Some(&directory)).unwrap();
+        let table = Table::open(Some(&directory), Check::Full).unwrap();
         assert!(table.in_tree(&7_u32.to_be_bytes()).unwrap().is_some());
         let tree = &table.tree.get().unwrap().0.tree;
         let in_memory = tree.pinned_filter_size() + tree.pinned_block_index_size();

@@ -27,7 +27,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::{
     rows::{FORMAT, Family, LastBlock},
-    table::Table,
+    table::{Check, Table},
     writer::LAST_BLOCK,
 };
 
@@ -330,7 +330,7 @@ async fn an_index_of_another_branch_or_format_is_rebuilt() {
     }
     let check = || remove_if_unusable(&chain.directory, &*chain.store).unwrap();
     assert_eq!(check(), None);
-    let table = Table::open(Some(&chain.directory)).unwrap();
+    let table = Table::open(Some(&chain.directory), Check::Full).unwrap();
     table.put(LAST_BLOCK, &LastBlock { format: FORMAT + 1, ..table.required(LAST_BLOCK).unwrap() });
     table.flush().unwrap();
     drop(table);
@@ -343,7 +343,7 @@ async fn an_index_that_cannot_be_opened_now_is_kept() {
     let chain = Chain::new();
     chain.give(7);
     chain.amounts().await;
-    let _holder = Table::open(Some(&chain.directory)).unwrap();
+    let _holder = Table::open(Some(&chain.directory), Check::Full).unwrap();
     assert_eq!(remove_if_unusable(&chain.directory, &*chain.store).unwrap(), None);
     assert!(chain.directory.exists());
 }

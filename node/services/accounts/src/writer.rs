@@ -1,5 +1,7 @@
 //! Turns blocks into rows. After an error the table has a part of a block, and must not be flushed.
 
+use std::mem::take;
+
 use cairn_api_types::{
     Action, AssetHome, DecisionTime, Reference,
     accounts::{Amounts, Movement, OpenEscrow},
@@ -11,7 +13,7 @@ use cairn_ledger::{
 
 use crate::{
     names::assign,
-    posting::Posting,
+    posting::{Changes, Posting},
     roster::Roster,
     rows::{Account, Effect, FORMAT, Family, LastBlock, Owners, Posted, Shares, Totals, ordinal},
     series::Series,
@@ -20,19 +22,50 @@ use crate::{
 
 pub(crate) const LAST_BLOCK: &[u8] = &[Family::LastBlock as u8];
 
-/// Adds the block after the last one. Each posting has the index of its transaction.
-pub(crate) fn add_block(
-    table: &Table,
-    header: &Header,
-    postings: Vec<(u32, Posting)>,
-) -> Result<()> {
+/// A block with all that can be computed without the table.
+pub(crate) struct PreparedBlock {
+    header: Header,
+    pub(crate) postings: Vec<PreparedPosting>,
+}
+
+pub(crate) struct PreparedPosting {
+    posting: Posting,
+    decided: DecisionTime,
+    /// `None` if it spends an output that is not simple, whose shares only the table has.
+    pub(crate) changes: Option<Changes>,
+}
+
+impl PreparedBlock {
+    /// Each posting has the index of its transaction.
+    pub(crate) fn new(header: Header, postings: Vec<(u32, Posting)>) -> Self {
+        let decided =
+            |index| DecisionTime { height: header.height, index, time_ms: header.time_ms };
+        let prepare = |(index, posting)| PreparedPosting::new(posting, decided(index));
+        let postings = postings.into_iter().map(prepare).collect();
+        Self { header, postings }
+    }
+}
+
+impl PreparedPosting {
+    pub(crate) fn new(mut posting: Posting, decided: DecisionTime) -> Self {
+        let mut changes = None;
+        if posting.simple_inputs.iter().all(Option::is_some) {
+            let spent: Vec<_> = take(&mut posting.simple_inputs).into_iter().flatten().collect();
+            changes = Some(posting.changes(&spent, decided));
+        }
+        Self { posting, decided, changes }
+    }
+}
+
+/// Adds the block after the last one.
+pub(crate) fn add_block(table: &Table, block: PreparedBlock) -> Result<()> {
+    let PreparedBlock { header, postings } = block;
     let height = header.height;
-    let time_ms = header.time_ms;
     if table.get::<LastBlock>(LAST_BLOCK)?.is_some_and(|last| last.block != header.parent) {
         return Err(table.unusable(format_args!("block {height} is of another branch")));
     }
-    for (index, posting) in postings {
-        post(table, posting, DecisionTime { height, index, time_ms })?;
+    for posting in postings {
+        post(table, posting)?;
     }
     let last = LastBlock { format: FORMAT, chain: header.chain, height, block: header.id() };
     table.put(LAST_BLOCK, &last);
@@ -40,7 +73,8 @@ pub(crate) fn add_block(
 }
 
 /// Adds one transaction.
-pub(crate) fn post(table: &Table, mut posting: Posting, decided: DecisionTime) -> Result<()> {
+pub(crate) fn post(table: &Table, prepared: PreparedPosting) -> Result<()> {
+    let PreparedPosting { mut posting, decided, changes } = prepared;
     let asset = assign(table, &posting.asset.0)?;
     let height = decided.height;
     let supply = Series(table, Family::Supply.key(&asset));
@@ -50,14 +84,18 @@ pub(crate) fn post(table: &Table, mut posting: Posting, decided: DecisionTime) -
     if !is_create && before.is_none() {
         return Ok(());
     }
-    let simple = std::mem::take(&mut posting.simple_inputs);
+    let simple = take(&mut posting.simple_inputs);
     let writer = PostingWriter { table, posting: &posting, asset, height };
-    let spent = writer.spend_inputs(simple)?;
+    let changes = match changes {
+        Some(changes) => changes,
+        None => posting.changes(&writer.spend_inputs(simple)?, decided),
+    };
+    let mut accounts = OpenAccounts::read(table, asset, &changes)?;
     let home = before.map_or(posting.home, |it| it.home);
     writer.add_outputs(home)?;
     supply.update(height, |mut totals: Totals| {
-        for (owners, amount) in posting.net(&spent) {
-            writer.change_holding(owners, amount, &mut totals.holders)?;
+        for (owners, amount) in changes.holdings {
+            writer.change_holding(&owners, amount, &mut accounts, &mut totals.holders)?;
             match posting.action {
                 Some(Action::Arrive) => totals.moved_in += amount,
                 Some(Action::Refund) => totals.moved_out -= amount,
@@ -70,13 +108,49 @@ pub(crate) fn post(table: &Table, mut posting: Posting, decided: DecisionTime) -
         Ok(Totals { home, ..totals })
     })?;
     let place = ordinal(height, decided.index);
-    let movements = posting.movements(&spent, decided);
-    if !movements.is_empty() {
+    if !changes.movements.is_empty() {
         let posted =
             Posted { id: posting.id, asset, time_ms: decided.time_ms, group: posting.group };
         table.put(&Family::Transaction.key(&place), &posted);
     }
-    movements.into_iter().try_for_each(|(key, movement)| writer.add_movement(key, place, movement))
+    for (key, movement) in changes.movements {
+        writer.add_movement(key, place, movement, &mut accounts)?;
+    }
+    for OpenAccount { owner, account, .. } in &accounts.0 {
+        table.put(&Family::Account.key(&(*owner, asset)), account);
+    }
+    Ok(())
+}
+
+/// The accounts that a transaction changes, sorted by their keys. Each is read and written once.
+struct OpenAccounts(Vec<OpenAccount>);
+
+struct OpenAccount {
+    key: PublicKey,
+    /// The number of the key.
+    owner: u64,
+    account: Account,
+}
+
+impl OpenAccounts {
+    fn read(table: &Table, asset: u64, changes: &Changes) -> Result<Self> {
+        let holders = changes.holdings.iter().filter_map(|(owners, _)| owners.only_key());
+        let mut keys: Vec<_> =
+            changes.movements.iter().map(|(key, _)| *key).chain(holders).collect();
+        keys.sort_unstable();
+        keys.dedup();
+        let read = |key: PublicKey| {
+            let owner = assign(table, &key.0)?;
+            let account = table.get_and_cache(&Family::Account.key(&(owner, asset)))?;
+            Ok(OpenAccount { key, owner, account: account.unwrap_or_default() })
+        };
+        keys.into_iter().map(read).collect::<Result<_>>().map(Self)
+    }
+
+    fn find(&mut self, key: &PublicKey) -> Option<&mut OpenAccount> {
+        let position = self.0.binary_search_by(|open| open.key.cmp(key)).ok()?;
+        Some(&mut self.0[position])
+    }
 }
 
 struct PostingWriter<'a> {
@@ -127,7 +201,13 @@ impl PostingWriter<'_> {
         Ok(())
     }
 
-    fn change_holding(&self, owners: &Owners, net: i128, holders: &mut u64) -> Result<()> {
+    fn change_holding(
+        &self,
+        owners: &Owners,
+        net: i128,
+        accounts: &mut OpenAccounts,
+        holders: &mut u64,
+    ) -> Result<()> {
         let Self { table, asset, height, .. } = *self;
         let roster = || Roster(table, Family::Holders.key(&asset));
         let mut change = |(old, mut number): (i128, u64)| -> Result<(i128, u64)> {
@@ -144,27 +224,31 @@ impl PostingWriter<'_> {
             Ok((new, number))
         };
         if let Some(key) = owners.only_key() {
-            let of = (assign(table, &key.0)?, asset);
+            let OpenAccount { owner, account, .. } = accounts.find(&key).expect("it is a holder");
             if owners.signatures == 1 {
-                let row = Family::Account.key(&of);
-                let mut account: Account = table.get_and_cache(&row)?.unwrap_or_default();
                 (account.sole, account.in_holders) = change((account.sole, account.in_holders))?;
-                table.put(&row, &account);
                 return Ok(());
             }
-            Series(table, Family::Repeated.key(&of)).update(height, |old: i128| Ok(old + net))?;
+            let repeated = Series(table, Family::Repeated.key(&(*owner, asset)));
+            repeated.update(height, |old: i128| Ok(old + net))?;
         }
         Series(table, Family::Holding.key(&(asset, owners.clone()))).update(height, change)?;
         Ok(())
     }
 
     /// Adds a movement, and changes the balance by it.
-    fn add_movement(&self, key: PublicKey, place: u64, movement: Movement) -> Result<()> {
+    fn add_movement(
+        &self,
+        key: PublicKey,
+        place: u64,
+        movement: Movement,
+        accounts: &mut OpenAccounts,
+    ) -> Result<()> {
         let Self { table, asset, height, .. } = *self;
         let Movement { kind, net, retired, counterparties, counterparties_complete, .. } = movement;
-        let owner = assign(table, &key.0)?;
-        let row = Family::Account.key(&(owner, asset));
-        let mut account: Account = table.get_and_cache(&row)?.unwrap_or_default();
+        let open = accounts.find(&key).expect("it has a movement");
+        let owner = open.owner;
+        let account = &mut open.account;
         let [before, change] = [account.balance, net].map(<[i128; 4]>::from);
         let balance = Amounts::from(std::array::from_fn(|at| before[at] + change[at]));
         let roster = || Roster(table, Family::Assets.key(&owner));
@@ -173,9 +257,13 @@ impl PostingWriter<'_> {
         } else if balance == Amounts::default() {
             roster().leave(account.in_assets, height)?;
         }
-        table.put(&row, &Account { since: height, balance, ..account });
-        let counterparties =
-            counterparties.iter().map(|it| assign(table, &it.0)).collect::<Result<_>>()?;
+        account.since = height;
+        account.balance = balance;
+        let number = |other: &PublicKey| match accounts.find(other) {
+            Some(open) => Ok(open.owner),
+            None => assign(table, &other.0),
+        };
+        let counterparties = counterparties.iter().map(number).collect::<Result<_>>()?;
         let effect =
             Effect { place, kind, net, balance, retired, counterparties, counterparties_complete };
         table.put(&Family::Movement.key(&((owner, asset), place)), &effect);

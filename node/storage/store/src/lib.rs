@@ -75,6 +75,7 @@ mod snapshot;
 pub mod sorted;
 mod threads;
 pub mod tikv;
+pub mod together;
 mod traits;
 mod varint;
 

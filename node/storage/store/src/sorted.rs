@@ -59,14 +59,20 @@ pub fn take_in_order<I: DoubleEndedIterator>(
 
 /// Compares the files of a tree with their checksums.
 pub fn verify_checksums(tree: &Keyspace) -> io::Result<()> {
+    verify_files_up_to(tree, u64::MAX)
+}
+
+/// Does [`verify_checksums`] for the list of files, and for the files with rows up to a size. The tree checks each piece
+/// of a file with rows when it reads it, but not the list.
+pub fn verify_files_up_to(tree: &Keyspace, file_bytes_max: u64) -> io::Result<()> {
     // A *version* is the set of files that a tree has at one moment. Holding it keeps a compaction from removing them.
     // But `files` also returns files that this does not keep: the one that lists the others, and those of a later
     // version if the tree has changed meanwhile.
     let _version = tree.tree.current_version();
-    for file in files(tree)? {
+    for file in files(tree, file_bytes_max)? {
         match file.check() {
             // The file was not kept, and the tree has replaced it meanwhile.
-            Err(_) if !files(tree)?.contains(&file) => {}
+            Err(_) if !files(tree, file_bytes_max)?.contains(&file) => {}
             checked => checked?,
         }
     }
@@ -126,13 +132,14 @@ impl FixedFile {
     }
 }
 
-/// The files with the rows of a tree, and the one that lists them.
+/// The files with the rows of a tree up to a size, and the one that lists them.
 ///
 /// # Errors
 /// When the file that names the list is missing or damaged.
-fn files(tree: &Keyspace) -> io::Result<Vec<FixedFile>> {
+fn files(tree: &Keyspace, file_bytes_max: u64) -> io::Result<Vec<FixedFile>> {
     let tables = tree.tree.current_version();
-    let tables = tables.iter_tables().map(|table| FixedFile {
+    let tables = tables.iter_tables().filter(|table| table.metadata.file_size <= file_bytes_max);
+    let tables = tables.map(|table| FixedFile {
         path: table.path.to_path_buf(),
         checksum: table.checksum().into_u128(),
     });
