@@ -167,7 +167,7 @@ test('an issuer creates and transfers an asset with the form of its class', asyn
   await trial.getByLabel('polished').selectOption('false')
   await trial.getByLabel('note').fill('=1+1')
   for (const [serial, carat, outcome] of [
-    ['007', '1,5', /carat: Write a number/], ['007', '1.00000000000000000001', /change the digits/], ['007', '0', /asset.data.carat/],
+    ['007', '1,5', /carat: Write a number/], ['007', '0', /asset.data.carat/],
     ['p-101', '1', /is unique/], [' 007 ', '1.50', /^Committed/]
   ]) {
     await trial.locator('[data-field=serial]').fill(serial)
@@ -179,7 +179,7 @@ test('an issuer creates and transfers an asset with the form of its class', asyn
   await trial.locator('#transfer button').click()
   await trial.locator('#transfer').getByRole('link', { name: 'See the asset' }).click()
   await trial.getByRole('link', { name: 'version 2' }).waitFor()
-  assert.deepEqual(await trial.locator('.data dd').allInnerTexts(), ['1.5', 'E', 'false', '007', '=1+1'])
+  assert.deepEqual(await trial.locator('.data dd').allInnerTexts(), ['1.50', 'E', 'false', '007', '=1+1'])
   await trial.context().close()
   await visit('classes/diamond?version=1')
   assert.deepEqual(await texts('.lines .what'), ['Version 2, current', 'Version 1'])

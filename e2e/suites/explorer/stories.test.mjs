@@ -167,7 +167,7 @@ test('the browser keeps no key that is too short for transactions', async () => 
 test('a key is made in the browser, an asset created and a part of it transferred', async () => {
   const page = await open('/explorer/try')
   const form = page.locator('#create')
-  for (const data of ['{"serial": 12345678901234567890}', '{"a": 1, "a": 2}', '[1]', '{']) {
+  for (const data of ['{"size": 1e999}', '{"a": 1, "a": 2}', '[1]', '{']) {
     await form.getByLabel('Data').fill(data)
     await form.getByRole('button').click()
     await form.locator('.failed').waitFor()

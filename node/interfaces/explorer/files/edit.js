@@ -1,11 +1,12 @@
 // The form in which a clerk edits a record. Fields that she has not touched keep their exact values.
 
-import { readField, readFields, visible } from './fields.js'
+import { inputsOf, readField, readFields, visible } from './fields.js'
 import { chooseKey, loadedKey } from './key.js'
 import { client, readerKeysIn, storedReaderKeys } from './ledger.js'
-import { canonical, changeRecord, checkedUpdate, envelopesOf, JsonNumber, open, parseExact, withFields } from './library.min.js'
+import { canonical, changeRecord, checkedUpdate, envelopesOf, open, parseExact, withFields } from './library.min.js'
 import { url } from './payments.js'
 import { chosenSeal } from './seal.js'
+import { chooseType, chosenType, offerTypes, TEXTS } from './types.js'
 
 const at = (id) => document.getElementById(id)
 const make = (tag, properties, ...children) => {
@@ -15,7 +16,7 @@ const make = (tag, properties, ...children) => {
 }
 const record = at('editor').dataset.record
 const link = (text) => make('a', { href: url(`explorer/assets/${record}`) }, text)
-const inputs = () => Array.from(at('class-data').querySelectorAll('[data-field]'))
+const inputs = () => inputsOf(at('class-data'))
 const inputOf = (name) => inputs().find((it) => it.dataset.field === name)
 const exact = (value) => value === undefined ? '' : canonical(value, 'written')
 const plain = (value) => typeof value === 'string' ? value : exact(value)
@@ -58,7 +59,7 @@ const isClosed = (revision, name) => revision.closed.some((path) => isWithin(pat
 
 function addInput (name) {
   const input = make('input', { autocomplete: 'off' })
-  Object.assign(input.dataset, { field: name, type: 'any' })
+  Object.assign(input.dataset, { field: name, types: '' })
   at('class-data').append(make('label', {}, make('bdi', {}, visible(name)), input))
   return input
 }
@@ -72,25 +73,20 @@ function asTextarea (input) {
   return area
 }
 
-/** The type of a field that the schema does not describe. */
-function typeOf (value) {
-  if (typeof value === 'string' || value === null || value === undefined) return 'any'
-  return value instanceof JsonNumber || ['number', 'bigint'].includes(typeof value) ? 'number' : 'json'
-}
-
 function show (given, revision) {
   const name = given.dataset.field
   const value = isClosed(revision, name) ? undefined : memberOf(revision.data, name)
   const isChoice = given.tagName === 'SELECT'
-  if (given.dataset.type === 'any') given.dataset.type = typeOf(value)
-  const text = value === null ? '' : isChoice || ['object', 'array', 'json'].includes(given.dataset.type) ? exact(value) : plain(value)
+  offerTypes(given, value)
+  const text = value === null ? '' : isChoice || given.dataset.type === 'json' ? exact(value) : plain(value)
   const input = /[\n\r]/.test(text) || text.length > 80 ? asTextarea(given) : given
   if (isChoice && Array.from(input.options).every((it) => it.value !== text)) input.append(new Option(visible(plain(value ?? '')), text))
   input.value = text
   // A field whose schema has another type by now is read from its text again.
-  const isStale = value !== undefined && value !== null && !isChoice && input.dataset.type !== 'any' && (input.dataset.type === 'string') !== (typeof value === 'string')
+  const isStale = value !== undefined && value !== null && !isChoice && input.dataset.types === undefined && TEXTS.includes(input.dataset.type) !== (typeof value === 'string')
   input.toggleAttribute('data-stale', isStale)
-  input.dataset.shown = input.value
+  Object.assign(input.dataset, { shown: input.value, shownType: input.dataset.type })
+  if (!isChoice) input.placeholder = value === null || (text && input.dataset.nullable) ? 'null' : ''
   // The validators know best what is missing.
   input.required = false
   input.parentElement.querySelector('.sealing-note')?.remove()
@@ -104,15 +100,16 @@ function show (given, revision) {
 }
 
 const isRemoved = (input) => Boolean(input.parentElement.querySelector('.sealing-note input')?.checked)
-const isEdited = (input) => input.value !== input.dataset.shown || isRemoved(input)
+const isEdited = (input) => input.value !== input.dataset.shown || isRemoved(input) || Boolean(input.value && chosenType(input))
 
 /** Shows a revision, and keeps what the clerk has typed on top of it. */
 function fill (revision) {
-  const typed = base ? inputs().filter(isEdited).map((it) => ({ name: it.dataset.field, text: it.value, isRemoved: isRemoved(it) })) : []
+  const typed = base ? inputs().filter(isEdited).map((it) => ({ name: it.dataset.field, text: it.value, type: it.dataset.types === undefined ? undefined : it.dataset.type, isRemoved: isRemoved(it) })) : []
   for (const name of Object.keys(revision.data)) if (!inputOf(name)) addInput(name)
   for (const input of inputs()) show(input, revision)
-  for (const { name, text, isRemoved } of typed) {
+  for (const { name, text, type, isRemoved } of typed) {
     inputOf(name).value = text
+    if (type) chooseType(inputOf(name), type)
     const removal = inputOf(name).parentElement.querySelector('.sealing-note input')
     if (removal) removal.checked = isRemoved
   }
@@ -126,8 +123,10 @@ function typedData () {
   const data = new Map(Object.entries(base.data))
   for (const input of inputs()) {
     const name = input.dataset.field
-    if (isEdited(input) && (isRemoved(input) || !input.value.trim())) data.delete(name)
-    else if (isEdited(input) || 'stale' in input.dataset) data.set(name, readField(input, parseExact))
+    const isEmptied = isEdited(input) && (isRemoved(input) || !input.value.trim())
+    if (isEmptied && input.dataset.nullable && (!isRemoved(input) || input.dataset.nullable === 'required')) data.set(name, null)
+    else if (isEmptied) data.delete(name)
+    else if (isEdited(input) || 'stale' in input.dataset) data.set(name, readField(input))
     else if (isClosed(base, name)) throw new Error(`${visible(name)} is sealed: open it with a reader file, type a new value, or remove it.`)
   }
   return Object.fromEntries(data)
@@ -156,7 +155,7 @@ async function showConflict () {
     const input = inputOf(name)
     const isOwn = Boolean(input && isEdited(input))
     const own = input?.selectedOptions?.[0]?.text ?? input?.value
-    return Object.assign(row('td', [name, cell(former, name), cell(last, name), isOwn ? own || '(removed)' : '']), { className: isOwn ? 'both' : '' })
+    return Object.assign(row('td', [name, cell(former, name), cell(last, name), isOwn ? own || (input.dataset.nullable ? 'null' : '(removed)') : '']), { className: isOwn ? 'both' : '' })
   })
   fill(last)
   at('conflict').replaceChildren(

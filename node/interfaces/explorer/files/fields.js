@@ -1,33 +1,32 @@
 // Reads what people type into forms. What is signed is permanent, so nothing is rounded or guessed.
 
-import { checkStrict } from './library.min.js'
+import { checkStrict, parseExact } from './library.min.js'
 
 /** As the server does, it writes characters that are invisible or reorder text as their code points. */
 export const visible = (text) => text.replace(/(?![\n\t]|\u200c|\u200d)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (it) => `⟨U+${it.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}⟩`)
 
-/** Refuses what a browser would change: digits of numbers, repeated names. */
+/** Numbers keep their digits, and a repeated name is refused. */
 function readJson (typed) {
-  const data = JSON.parse(typed)
-  const tokens = typed.match(/"(?:\\.|[^"\\])*"|[^\s"]+/g).map((token) => token[0] === '"' ? JSON.stringify(JSON.parse(token)) : token)
-  const sorted = (text) => Array.from(text).sort().join('')
-  if (sorted(tokens.join('')) !== sorted(JSON.stringify(data))) {
-    throw new Error('A browser would change this data: write long numbers and numbers such as 1.50 as text, and each name once.')
-  }
-  return data
+  // The exact parser replaces the numbers, so its errors would quote another text.
+  JSON.parse(typed)
+  checkStrict(typed)
+  return parseExact(typed)
 }
 
 export function readObject (typed) {
   const data = readJson(typed)
-  if (data === null || typeof data !== 'object' || Array.isArray(data)) throw new Error('The data must be an object, such as {"name": "Lamp"}.')
+  if (!typed.trim().startsWith('{')) throw new Error('The data must be an object, such as {"name": "Lamp"}.')
   return data
 }
 
+function readDecimal (typed) {
+  if (!/^[+-]?(\d+\.?\d*|\.\d+)$/.test(typed)) throw new Error('Write a number such as 1250.5, without commas and spaces.')
+  return typed
+}
+
 function readNumber (typed) {
-  const [, sign, whole, fraction] = typed.match(/^(?=.*\d)([+-]?)0*(\d*)(?:\.(\d*?)0*)?$/) ?? []
-  if (whole === undefined) throw new Error('Write a number such as 1250.5, without commas and spaces.')
-  const digits = (whole || '0') + (fraction ? `.${fraction}` : '')
-  if (String(Number(digits)) !== digits) throw new Error('A browser would change the digits of this number.')
-  return Number(sign + digits)
+  const [, sign, whole, fraction] = readDecimal(typed).match(/^\+?(-?)0*(\d*)\.?(\d*)$/)
+  return readJson(`${sign}${whole || '0'}${fraction && `.${fraction}`}`)
 }
 
 function readInteger (typed) {
@@ -35,12 +34,44 @@ function readInteger (typed) {
   return readNumber(typed)
 }
 
+function readBoolean (typed) {
+  if (!/^(true|false)$/i.test(typed)) throw new Error('Write true or false.')
+  return typed.toLowerCase() === 'true'
+}
+
+const TIME = /^([01]\d|2[0-3]):[0-5]\d(?<seconds>:([0-5]\d|60)(\.\d+)?)?(?<zone>Z|[+-]([01]\d|2[0-3]):[0-5]\d)?$/
+
+/** `Date` takes the 30th of February for a day in March. */
+export const isDate = (text) => /^\d{4}-\d\d-\d\d$/.test(text) && Boolean(new Date(text).toJSON()?.startsWith(text))
+export const isTime = (text) => isDate(text.slice(0, 10)) && /^[T ]$/.test(text[10]) && TIME.test(text.slice(11))
+
+function readDate (typed) {
+  if (!isDate(typed)) throw new Error('Write a day of the calendar such as 2027-01-31, with the year first.')
+  return typed
+}
+
+function readTimeOfDay (typed) {
+  if (!TIME.test(typed)) throw new Error('Write a time of day such as 09:30 or 14:30:00.')
+  return typed
+}
+
+/** A schema's `date-time` is that of RFC 3339, with seconds and a zone. Other fields keep their own spelling. */
+function readTime (typed, isDeclared) {
+  const { seconds, zone } = typed.slice(11).match(TIME)?.groups ?? {}
+  if (!isDeclared && (isTime(typed) || isDate(typed))) return typed
+  if (!isTime(typed) || !zone) throw new Error('Write a day, a time and its zone, such as 2027-01-31 14:30+01:00, or 2027-01-31 13:30Z for UTC.')
+  return `${typed.slice(0, 10)}T${typed.slice(11, 16)}${seconds ?? ':00'}${zone}`
+}
+
 /** The shares that a typed amount means, for a class with so many decimal places. */
 export function readAmount (typed, decimals = 0) {
   const [, whole, fraction = ''] = typed.trim().match(/^(\d+)(?:\.(?=\d)(\d*?)0*)?$/) ?? []
   if (whole === undefined) throw new Error(`Write an amount such as ${decimals ? '1250.5' : '1250'}, without commas and spaces.`)
   if (fraction.length > decimals) throw new Error(`The smallest amount of this asset is ${amountText(1n, decimals)}, and an amount is never rounded.`)
-  return BigInt(whole + fraction.padEnd(decimals, '0'))
+  const shares = BigInt(whole + fraction.padEnd(decimals, '0'))
+  // In many countries, a point separates thousands.
+  if (decimals < 3 && /^[1-9]\d{0,2}\.\d{3}$/.test(typed.trim())) throw new Error(`This amount has two meanings. Write ${typed.trim().replace('.', '')} or ${amountText(shares, decimals)}.`)
+  return shares
 }
 
 /** A number of shares with all decimal places. */
@@ -49,23 +80,35 @@ export function amountText (shares, decimals = 0) {
   return decimals ? `${digits.slice(0, -decimals)}.${digits.slice(-decimals)}` : digits
 }
 
-const READERS = { any: String, string: String, number: readNumber, integer: readInteger }
+function askForType (typed) {
+  throw new Error(`Choose a type for ${visible(typed)}. A number is written as 1250.5, and a date as 2027-01-31.`)
+}
 
-/** The value of an input. A caller who can write all digits passes the `parse` that keeps them. */
-export function readField ({ value, dataset: { field, type } }, parse) {
-  const typed = value.trim()
-  const isJsonNumber = { number: /^-?(0|[1-9]\d*)(\.\d+)?$/, integer: /^-?(0|[1-9]\d*)$/ }[type]?.test(typed)
+const READERS = {
+  any: askForType,
+  string: String,
+  decimal: readDecimal,
+  date: readDate,
+  'date-time': readTime,
+  time: readTimeOfDay,
+  number: readNumber,
+  integer: readInteger,
+  boolean: readBoolean
+}
+
+/** The value of a filled input, by its `data-type`. */
+export function readField ({ value, dataset: { field, type, types } }) {
   try {
-    if (!parse || (READERS[type] && !isJsonNumber)) return (READERS[type] ?? readJson)(typed)
-    checkStrict(typed)
-    return parse(typed)
+    return (READERS[type] ?? readJson)(value.trim(), types === undefined)
   } catch (error) {
-    throw new Error(`${field}: ${error.message}`)
+    throw new Error(`${field}: ${error.message}${types === undefined || type === 'any' ? '' : ' Or choose another type.'}`)
   }
 }
 
-/** The object that the inputs for a schema describe. Empty ones are left out. */
+export const inputsOf = (fieldset) => Array.from(fieldset?.querySelectorAll('[data-field]') ?? [])
+
+/** The object that the inputs for a schema describe. An empty one is left out, unless it is required and may be null. */
 export function readFields (fieldset) {
-  const filled = Array.from(fieldset?.elements ?? []).filter(({ value }) => value.trim())
-  return Object.fromEntries(filled.map((input) => [input.dataset.field, readField(input)]))
+  const given = inputsOf(fieldset).filter(({ value, required, dataset }) => value.trim() || (dataset.nullable === 'required' && !required))
+  return Object.fromEntries(given.map((input) => [input.dataset.field, input.value.trim() ? readField(input) : null]))
 }

@@ -1,5 +1,7 @@
 // Signs transactions in the browser. The format is that of BigchainDB 2.x.
 
+import { canonical } from './library.min.js'
+
 const DIGITS = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
 const text = (string) => new TextEncoder().encode(string)
 const hex = (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
@@ -83,18 +85,6 @@ function sha3After (start) {
   }
 }
 
-/** JSON with sorted keys and without white space, as ids are computed from it. */
-function canonical (value) {
-  if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`
-  if (value === null || typeof value !== 'object') return JSON.stringify(value)
-  const byCodePoint = (a, b) => {
-    const [left, right] = [Array.from(a), Array.from(b)]
-    const at = left.findIndex((letter, index) => letter !== right[index])
-    return at < 0 ? -1 : at >= right.length ? 1 : left[at].codePointAt(0) - right[at].codePointAt(0)
-  }
-  return `{${Object.keys(value).sort(byCodePoint).map((key) => `${JSON.stringify(key)}:${canonical(value[key])}`).join(',')}}`
-}
-
 export async function output (publicKey, amount) {
   // The fingerprint of an ed25519 condition (draft-thomas-crypto-conditions).
   const fingerprint = Uint8Array.from([0x30, 0x22, 0x80, 0x20, ...fromBase58(publicKey)])
@@ -131,5 +121,5 @@ export async function signed (transaction, key) {
     return { ...input, fulfillment: base64url(fulfillment) }
   }))
   const id = hex(sha3After(canonical({ ...transaction, inputs }))(''))
-  return { id, body: canonical({ ...transaction, inputs, id }) }
+  return { id, body: canonical({ ...transaction, inputs, id }, 'written') }
 }

@@ -1,10 +1,12 @@
 // The page on which people make a key, create assets and transfer them.
 
-import { amountText, readAmount, readFields, readObject } from './fields.js'
+import { amountText, inputsOf, readAmount, readFields, readObject } from './fields.js'
 import { chooseKey, loadedKey } from './key.js'
+import { canonical, JsonNumber } from './library.min.js'
 import { commit, ownOutputs, pay, read, request, sum, url } from './payments.js'
 import { grant, offerReaderFile, protection, publish } from './seal.js'
 import { base58, fromBase64url, output } from './signing.js'
+import { offerTypes } from './types.js'
 
 const STORED = 'cairn-key'
 /** Transactions cannot contain a shorter public key. One key in half a million is shorter. */
@@ -66,7 +68,7 @@ async function claimsOf ({ name, unique }, whole) {
     const parent = names.slice(0, -1).reduce((it, name) => (it[name] ??= Object.create(null)), data)
     parent[names.at(-1)] = names.reduce((it, name) => it?.[name], whole)
   }
-  const { json } = await request('api/v2/claims', { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ class: name, data }) })
+  const { json } = await request('api/v2/claims', { method: 'POST', headers: { 'content-type': 'application/json' }, body: canonical({ class: name, data }, 'written') })
   // Without an answer it takes the first claims, and the validators refuse a value that was ever used.
   return json?.claims ? { claims: json.claims } : {}
 }
@@ -101,12 +103,18 @@ async function listAssets (key, height, chosen) {
   at('transfer').elements.output.replaceChildren(...options)
 }
 
+/** A replacer for `JSON.stringify`. A browser without `rawJSON` shows such numbers in quotes. */
+function withAllDigits (_, value) {
+  if (typeof value !== 'bigint' && !(value instanceof JsonNumber)) return value
+  return (JSON.rawJSON ?? String)(canonical(value, 'written'))
+}
+
 /** Sends a transaction for each submission of a form. `send` returns the report of its commit, and its asset if it has one. */
 function handle (form, key, send) {
   const [button, outcome] = [form.querySelector('button'), form.querySelector('.outcome')]
   const status = (id) => link(`explorer/transactions/${id}`, 'See what becomes of it.')
   const progress = {
-    signing: (transaction) => { at('signed').textContent = JSON.stringify(transaction, null, 2) },
+    signing: (transaction) => { at('signed').textContent = JSON.stringify(transaction, withAllDigits, 2) },
     waiting: (id) => outcome.replaceChildren('There is no decision yet. This page sends the same transaction again until there is one. ', status(id))
   }
   form.addEventListener('submit', async (event) => {
@@ -161,6 +169,7 @@ async function start () {
     at('not-issuer').querySelector('span').textContent = key.public
     at('not-issuer').hidden = definition.issuers.includes(key.public)
   }
+  for (const input of inputsOf(at('create'))) offerTypes(input)
   // The form is that of the class in the address, so it must not be sent below another choice.
   const [choice] = at('choice')?.elements ?? []
   const shown = definition?.name ?? ''

@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
-use axum::{extract::State, http::Uri, response::Response};
+use axum::{
+    extract::State,
+    http::{StatusCode, Uri},
+    response::Response,
+};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
@@ -134,10 +138,16 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiE
     let number = filters::parsed(&parameters, "version", "a whole number")?;
     let height = resolve_height(api, parameters.height("as_of")?).await?;
     let table = Table::of(name.clone(), &parameters)?;
+    let table = reader::read(api, height, move |reader| table.with_comparison(reader)).await?;
     match parameters.text("format") {
         None => {
+            let is_refused = table.refusal.is_some();
             let page = reader::page(api, height, move |reader| page(reader, &name, number, &table));
-            Ok(respond(api, page.await))
+            let mut response = respond(api, Ok(page.await?));
+            if is_refused {
+                *response.status_mut() = StatusCode::BAD_REQUEST;
+            }
+            Ok(response)
         }
         // Only the name of a class gets as far as the name of the file.
         Some("csv") => {

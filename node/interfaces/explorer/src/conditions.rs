@@ -2,7 +2,10 @@
 
 use cairn_ledger::json::{self, Strictness, Value};
 
-use crate::data;
+use crate::{
+    data,
+    typed::{self, Unreadable},
+};
 
 /// The operators of a filter with their words. Of two that begin alike, the longer one is first.
 pub(super) const OPERATORS: [(&str, &str); 7] = [
@@ -14,6 +17,94 @@ pub(super) const OPERATORS: [(&str, &str); 7] = [
     (">=", "is at least"),
     (">", "is more than"),
 ];
+
+/// The comparisons of a form that need no value, with their words.
+pub(super) const EMPTY: (&str, &str) = ("empty", "is empty");
+pub(super) const FILLED: (&str, &str) = ("filled", "is not empty");
+
+/// The words for an operator.
+pub(super) fn words(operator: &str) -> Option<&'static str> {
+    OPERATORS.into_iter().find(|(sign, _)| *sign == operator).map(|(_, words)| words)
+}
+
+/// The filter for the cells that are absent, `null` or an empty text, or for all others.
+pub(super) fn emptiness(path: &str, is_empty: bool) -> String {
+    if is_empty {
+        format!(r#"(not exists {path} or {path} = "")"#)
+    } else {
+        format!(r#"exists {path} and {path} != """#)
+    }
+}
+
+/// The filter that compares dates or times with the span of all that begin with `start`.
+///
+/// `~` sorts after whatever continues a time. The bounds `0` and `A` leave out empty cells, and texts such as `n/a`.
+pub(super) fn span(path: &str, operator: &str, start: &str) -> String {
+    match operator {
+        "<" => format!(r#"{path} >= "0" and {path} < "{start}""#),
+        "<=" => format!(r#"{path} >= "0" and {path} < "{start}~""#),
+        ">=" => format!(r#"{path} >= "{start}" and {path} < "A""#),
+        ">" => format!(r#"{path} > "{start}~" and {path} < "A""#),
+        "!=" => format!(r#"not {path} ^= "{start}""#),
+        _ => format!(r#"{path} ^= "{start}""#),
+    }
+}
+
+/// Whether the filter of [`span`] holds for a time.
+pub(super) fn holds_in_span(time: &str, operator: &str, start: &str) -> bool {
+    let is_within = time.starts_with(start);
+    match operator {
+        "<" => time < start,
+        "<=" => time < start || is_within,
+        ">=" => time >= start,
+        ">" => time > start && !is_within,
+        "!=" => !is_within,
+        _ => is_within,
+    }
+}
+
+/// The text of a value that is typed as a JSON string.
+pub(super) fn in_quotes(typed: &str) -> Option<String> {
+    serde_json::from_str(typed).ok()
+}
+
+/// A typed number as the literal of a filter, which may have an exponent.
+pub(super) fn number(typed: &str) -> Result<String, Unreadable> {
+    match json::parse(typed.as_bytes(), Strictness::Strict) {
+        Ok(Value::Number(digits)) => Ok(digits.to_owned()),
+        _ => typed::number(typed),
+    }
+}
+
+/// The filter for a field of an unknown type. What looks like a number or a day is compared as one.
+pub(super) fn untyped(path: &str, operator: &str, typed: &str) -> Result<String, Unreadable> {
+    let plain = comparison(path, operator, typed);
+    // Digits alone can be a code such as `007`, and a phone has a plus sign.
+    let is_code = typed.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'+' | b' '));
+    let number = number(typed).ok().filter(|number| !is_code && number != typed);
+    match operator {
+        "<" | "<=" | ">" | ">=" => match typed.split_once(' ') {
+            _ if !typed::days(typed).is_empty() => Ok(span(path, operator, &typed::span(typed)?.start)),
+            Some((day, _)) if !typed::days(day).is_empty() => Err(Unreadable(
+                "is compared as a time only in the table of a class. Write a day such as 2027-01-31".to_owned(),
+            )),
+            _ => match typed::two_meanings(typed, ',') {
+                Some(doubt) => Err(doubt),
+                None => Ok(number.map_or(plain, |number| format!("{path} {operator} {number}"))),
+            },
+        },
+        "=" | "!=" => {
+            let other = match (&typed::days(typed)[..], number) {
+                ([day], _) => format!(r#"{path} = "{day}" or {path} ^= "{day}T" or {path} ^= "{day} ""#),
+                (_, Some(number)) => format!("{path} = {number}"),
+                _ => return Ok(plain),
+            };
+            let not = if operator == "=" { "" } else { "not " };
+            Ok(format!("{not}({path} = {} or {other})", data::quoted(typed)))
+        }
+        _ => Ok(plain),
+    }
+}
 
 /// The filter that compares a path with a typed value. `17` and `true` can also be texts, so they match both.
 pub(super) fn comparison(path: &str, operator: &str, typed: &str) -> String {

@@ -7,7 +7,9 @@ use maud::{Markup, html};
 use crate::{
     Page, classes,
     reader::{self, Reader},
-    schema, trial,
+    schema,
+    table::Sample,
+    trial,
 };
 
 pub(super) fn page(reader: &Reader, id: TransactionId) -> Result<Page, ApiError> {
@@ -32,7 +34,7 @@ pub(super) fn page(reader: &Reader, id: TransactionId) -> Result<Page, ApiError>
                     "This record has sealed fields. To keep them, open them: each revision seals them anew. "
                     label { "Reader file" input type="file" #reader-file; }
                 }
-                fieldset #class-data {
+                fieldset #class-data data-usual-types=(Sample::of(reader, &class.name, None)?.types()) {
                     legend { "Data of revision " span #revision {} }
                     (schema::inputs(&version, &rules, "data_schema").unwrap_or_default())
                 }

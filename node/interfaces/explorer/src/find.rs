@@ -37,6 +37,7 @@ use crate::{
     lines, links,
     reader::{self, Reader},
     records, respond,
+    typed::{self, Unreadable},
 };
 
 /// Most results.
@@ -115,6 +116,7 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
             }
             b { bdi { (data::visible(&asked)) } } "."
         }
+        @if let Some(value) = reading(&asked) { p { "The value is read as " (value) "." } }
         @if let Some(height) = block { p { a href={ "/explorer/blocks/" (height) } { "Block " (height) } } }
         @if let Some(class) = class { p { a href={ "/explorer/classes/" (class.name) } { "Class " (class.name) } } }
         ul.lines { @for line in &present { (line) } }
@@ -134,6 +136,19 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
         }
     };
     Ok(Page { asked, ..Page::new("Search", height, content) })
+}
+
+/// The day or the number that the value of a comparison was read as, unless it is compared as it was typed.
+fn reading(asked: &str) -> Option<String> {
+    let (name, operator, value) =
+        conditions::split(asked).filter(|_| Filter::parse(asked).is_err())?;
+    if conditions::untyped(name, operator, value).ok()?
+        == conditions::comparison(name, operator, value)
+    {
+        return None;
+    }
+    let day = typed::days(value).pop().map(|day| format!("the day {day}"));
+    day.or_else(|| Some(format!("the number {}", typed::number(value).ok()?)))
 }
 
 fn on_other_shards(reader: &Reader, asked: &str) -> Result<Markup, ApiError> {
@@ -338,12 +353,15 @@ fn filters_of(asked: &str) -> Result<Vec<Filter>, ApiError> {
     };
     let has_root = ["asset.", "metadata."].iter().any(|it| asked.starts_with(it));
     let roots: &[&str] = if has_root { &[""] } else { &["asset.", "metadata."] };
-    let typed = conditions::split(asked).and_then(|(name, operator, value)| {
-        let filter = |root| {
-            Filter::parse(&conditions::comparison(&format!("{root}{name}"), operator, value)).ok()
-        };
-        roots.iter().map(filter).collect::<Option<Vec<_>>>()
-    });
+    let mut typed = None;
+    if let Some((name, operator, value)) = conditions::split(asked) {
+        let texts =
+            roots.iter().map(|root| conditions::untyped(&format!("{root}{name}"), operator, value));
+        let texts = texts.collect::<Result<Vec<_>, _>>().map_err(|Unreadable(why)| {
+            ApiError::Value { name: "search", wanted: format!("{value} {why}") }
+        })?;
+        typed = texts.iter().map(|text| Filter::parse(text).ok()).collect::<Option<Vec<_>>>();
+    }
     // With a root, a value that is not plainly one text is a mistake in a longer filter.
     let is_plain =
         conditions::split(asked).is_some_and(|(_, _, value)| !value.contains([' ', '"', ',']));

@@ -10,7 +10,7 @@
 //! | `effect`, `event` | the senders, shares and recipients of a transaction and of a group |
 //! | `table`, `activity`, `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
 //! | `passport`, `acts`, `register` | what stops an asset or a key; freezes and handovers; the rules of a register in words |
-//! | `layout`, `filters`, `conditions`, `prefix` | the frame, the parameters of forms, typed comparisons, relative links |
+//! | `layout`, `filters`, `conditions`, `typed`, `prefix` | the frame, the parameters of forms, typed comparisons and their values, relative links |
 //!
 //! Data that clients wrote into the ledger is always treated as text: in pages, links and file names.
 
@@ -73,6 +73,7 @@ mod session;
 mod table;
 mod transaction;
 mod trial;
+mod typed;
 mod verify;
 
 #[cfg(test)]
@@ -92,6 +93,7 @@ const FILES: &[(&str, &str, &str)] = &[
     ("edit.js", "text/javascript; charset=utf-8", include_str!("../files/edit.js")),
     ("key.js", "text/javascript; charset=utf-8", include_str!("../files/key.js")),
     ("fields.js", "text/javascript; charset=utf-8", include_str!("../files/fields.js")),
+    ("types.js", "text/javascript; charset=utf-8", include_str!("../files/types.js")),
     ("payments.js", "text/javascript; charset=utf-8", include_str!("../files/payments.js")),
     ("signing.js", "text/javascript; charset=utf-8", include_str!("../files/signing.js")),
     ("ledger.js", "text/javascript; charset=utf-8", include_str!("../files/ledger.js")),

@@ -7,7 +7,10 @@ use cairn_ledger::{
 };
 use maud::{Markup, html};
 
-use crate::data::{self, visible};
+use crate::{
+    data::{self, visible},
+    typed::FieldType,
+};
 
 /// Keywords with the words before and after their values.
 const BOUNDS: [(&str, &str, &str); 9] = [
@@ -84,6 +87,27 @@ pub(super) fn choice_fields(class: &ClassVersion) -> Vec<String> {
     let outline = parsed(&outline);
     let with_choices = fields(&outline, &[]).into_iter().filter(|it| it.choices().is_some());
     with_choices.map(|it| it.name.to_owned()).collect()
+}
+
+/// The type that the schema gives to a field of the data, or to the elements of its list. `None` for a text without a
+/// known format too, because its values may all be dates or numbers.
+pub(super) fn declared_type(class: &ClassVersion, path: &[String]) -> Option<FieldType> {
+    let definition = parsed(class.definition.get());
+    let outline = outlined(definition.get("data_schema")?);
+    let outline = parsed(&outline);
+    let schema =
+        path.iter().try_fold(&outline, |object, name| object.get("properties")?.get(name))?;
+    let field =
+        Field { name: "", schema: schema.get("items").unwrap_or(schema), is_required: false };
+    match field.input_types()[..] {
+        ["decimal"] => Some(FieldType::Decimal),
+        ["date"] => Some(FieldType::Date),
+        ["date-time"] => Some(FieldType::Time),
+        ["time"] => Some(FieldType::TimeOfDay),
+        ["number" | "integer"] => Some(FieldType::Number),
+        ["boolean"] => Some(FieldType::Boolean),
+        _ => None,
+    }
 }
 
 /// The paths of the fields that the rules and the schema of a class name in the data, the unique ones first.
@@ -211,6 +235,10 @@ impl<'v> Field<'v> {
         let mut parts = vec![if self.is_required { "Required" } else { "Optional" }.to_owned()];
         let words = self.types().into_iter().map(|name| match name {
             "string" if self.is_decimal() => "decimal number as text",
+            "string" if self.text("format") == Some("date") => "date such as 2027-01-31",
+            "string" if self.text("format") == Some("date-time") => {
+                "time such as 2027-01-31T14:30:00Z"
+            }
             "string" => "text",
             "integer" => "whole number",
             "boolean" => "true or false",
@@ -229,7 +257,9 @@ impl<'v> Field<'v> {
         }
         parts.extend(
             self.text("format")
-                .filter(|_| !self.is_decimal())
+                .filter(|format| {
+                    !["decimal", "date", "date-time"].contains(format) || self.types().is_empty()
+                })
                 .map(|it| format!("in the format {it}")),
         );
         parts.extend(self.text("pattern").map(|it| format!("with the pattern {it}")));
@@ -241,25 +271,55 @@ impl<'v> Field<'v> {
         visible(&format!("{}. {}", parts.join(", "), self.text("description").unwrap_or_default()))
     }
 
-    fn input(&self) -> Markup {
+    /// The types that `fields.js` may read it as; none if the schema allows all.
+    fn input_types(&self) -> Vec<&str> {
         // Text keeps every digit of a decimal.
-        let kind = self
-            .types()
-            .into_iter()
-            .find(|name| *name != "null" && !self.is_decimal())
-            .unwrap_or(if self.types().is_empty() { "any" } else { "string" });
+        if self.is_decimal() {
+            return vec!["decimal"];
+        }
+        let format =
+            self.text("format").filter(|format| ["date", "date-time", "time"].contains(format));
+        let names =
+            self.types().into_iter().filter(|name| *name != "null").map(|name| match name {
+                "string" => format.unwrap_or(name),
+                "array" | "object" => "json",
+                _ => name,
+            });
+        let mut names = Vec::from_iter(names);
+        names.extend(format.filter(|_| names.is_empty()));
+        names.sort_unstable();
+        names.dedup();
+        names
+    }
+
+    /// Whether an emptied input means `null`. Without a type, it does only if the field cannot be left out.
+    fn is_nullable(&self) -> bool {
+        match self.choices() {
+            Some(choices) => choices.iter().any(Value::is_null),
+            None => self.types().contains(&"null") || self.is_required && self.types().is_empty(),
+        }
+    }
+
+    fn input(&self) -> Markup {
+        let types = self.input_types();
+        let kind = if let [kind] = types[..] { kind } else { "any" };
+        let offered = (kind == "any").then(|| types.join(" "));
+        let nullable =
+            self.is_nullable().then_some(if self.is_required { "required" } else { "optional" });
+        // A forgotten field must not become `null` unless the schema names that.
+        let needs_value = self.is_required && !self.types().contains(&"null");
         let booleans = [Value::Bool(true), Value::Bool(false)];
         html! {
             label {
                 bdi { (visible(self.text("title").unwrap_or(self.name))) }
                 @match self.choices().or((kind == "boolean").then_some(&booleans[..])) {
                     Some(choices) => {
-                        select data-field=(self.name) data-type="choice" required[self.is_required] {
+                        select data-field=(self.name) data-type="choice" data-nullable=[nullable] required[needs_value] {
                             @if choices.len() > 1 || !self.is_required { option value="" {} }
                             @for choice in choices { option value=(data::text(choice)) { (visible(&data::plain(choice))) } }
                         }
                     }
-                    None => { input data-field=(self.name) data-type=(kind) required[self.is_required] autocomplete="off"; }
+                    None => { input data-field=(self.name) data-type=(kind) data-types=[offered] data-nullable=[nullable] required[needs_value] autocomplete="off"; }
                 }
                 small { bdi { (self.hint(false)) } }
             }

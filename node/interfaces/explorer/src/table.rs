@@ -2,7 +2,7 @@
 
 use cairn_api::{
     pages::{ApiError, QueryParameters},
-    reads::{Measured, assets::is_circulating, catalog::compare_decimals, records::present_asset},
+    reads::{Measured, assets::is_circulating, records::present_asset},
 };
 use cairn_api_types::{Asset, AssetKind, registers::AssetState};
 use cairn_ledger::{
@@ -17,13 +17,19 @@ use crate::{
     sealed::is_envelope,
 };
 
+mod decimals;
 mod download;
+mod form;
+mod sample;
 
+use decimals::DecimalColumns;
 pub(super) use download::csv_text;
+use form::{Asked, Failure};
+pub(super) use sample::Sample;
 
 /// The parameters of a table.
-pub(super) const PARAMETERS: [&str; 8] =
-    ["field", "is", "value", "filter", "sort", "after", "as_of", "format"];
+pub(super) const PARAMETERS: [&str; 9] =
+    ["field", "is", "value", "filter", "decimals", "sort", "after", "as_of", "format"];
 
 /// Rows of a page.
 const ROWS: usize = 50;
@@ -45,6 +51,13 @@ pub(super) struct Table {
     class: String,
     /// The text of its filter.
     condition: Option<String>,
+    decimals: DecimalColumns,
+    /// The comparison that the form has sent.
+    asked: Option<Asked>,
+    /// How that comparison was read.
+    reading: Option<String>,
+    /// Why it was not read. Then the table has no rows.
+    pub(super) refusal: Option<String>,
     /// A path, with a minus before it for the descending order. By default the newest row is first.
     sort: Option<String>,
     after: Option<PageToken>,
@@ -63,23 +76,46 @@ struct Line {
 }
 
 impl Table {
-    /// The form adds its comparison to the condition that it was shown with.
     pub(super) fn of(class: String, parameters: &QueryParameters) -> Result<Self, ApiError> {
         let given = |name| parameters.text(name).map(str::trim).filter(|it| !it.is_empty());
-        let added = given("field")
-            .zip(given("value"))
-            .map(|(path, typed)| conditions::comparison(path, given("is").unwrap_or("="), typed));
-        let condition = match (given("filter"), added) {
-            (Some(former), Some(added))
-                if former.to_lowercase().contains("or") || former.contains("||") =>
-            {
-                Some(format!("({former}) and {added}"))
-            }
-            (Some(former), Some(added)) => Some(format!("{former} and {added}")),
-            (former, added) => added.or(former.map(str::to_owned)),
+        let operator = given("is").unwrap_or("=");
+        let needs_value = ![conditions::EMPTY.0, conditions::FILLED.0].contains(&operator);
+        let typed = if needs_value { given("value") } else { Some("") };
+        let asked = given("field").zip(typed).map(|(path, typed)| Asked {
+            path: path.to_owned(),
+            operator: operator.to_owned(),
+            typed: typed.to_owned(),
+        });
+        Ok(Self {
+            class,
+            condition: given("filter").map(str::to_owned),
+            decimals: DecimalColumns::parse(given("decimals"))?,
+            asked,
+            reading: None,
+            refusal: None,
+            sort: given("sort").map(str::to_owned),
+            after: filters::mark(parameters)?,
+        })
+    }
+
+    /// Adds the comparison of the form to the condition that the form was shown with.
+    pub(super) fn with_comparison(mut self, reader: &Reader) -> Result<Self, ApiError> {
+        let Some(asked) = &self.asked else { return Ok(self) };
+        let reading = match asked.read(reader, &self.class, self.declared(reader)?.0) {
+            Ok(reading) => reading,
+            Err(Failure::Refused(refusal)) => return Ok(Self { refusal: Some(refusal), ..self }),
+            Err(Failure::Api(error)) => return Err(error),
         };
-        let sort = given("sort").map(str::to_owned);
-        Ok(Self { class, condition, sort, after: filters::mark(parameters)? })
+        let added = reading.filter;
+        self.condition = Some(match self.condition {
+            Some(former) if former.to_lowercase().contains("or") || former.contains("||") => {
+                format!("({former}) and {added}")
+            }
+            Some(former) => format!("{former} and {added}"),
+            None => added,
+        });
+        self.decimals.add(reading.decimal);
+        Ok(Self { reading: Some(reading.words), ..self })
     }
 
     /// The form, a page of rows, and the links to more.
@@ -97,8 +133,15 @@ impl Table {
         lines.iter().for_each(|it| add_columns(&it.data(), &[], &mut columns, COLUMNS_MAX + 1));
         let (one, many) = if rules.records { ("record", "records") } else { ("asset", "assets") };
         let address = self.address(self.sort.as_deref());
+        if let Some(refusal) = &self.refusal {
+            return Ok(html! {
+                (self.form(&columns))
+                p.warning #refusal role="alert" { "Not filtered: " bdi { (refusal) } }
+            });
+        }
         Ok(html! {
             (self.form(&columns))
+            @if let Some(reading) = &self.reading { p #reading role="status" { "Read as: " bdi { (reading) } } }
             p.pages.tools {
                 @if let Some(count) = reader.count(selection) { b { (layout::count(count, one, many)) } }
                 @if self.condition.is_some() { a href={ "/explorer/classes/" (self.class) } { "Remove the filters" } }
@@ -134,7 +177,8 @@ impl Table {
             most,
             ..Selection::all(Rows::Assets, reader.height)
         };
-        compare_decimals(reader.query(), &mut selection, reader.height)?;
+        let (_, class) = classes::version(reader, &self.class, None)?;
+        self.decimals.apply(class, &mut selection)?;
         Ok(selection)
     }
 
@@ -142,21 +186,40 @@ impl Table {
     fn address(&self, sort: Option<&str>) -> String {
         let pair =
             |name, value: Option<&str>| value.map(|it| format!("{name}={}&", filters::escaped(it)));
-        let pairs = [pair("filter", self.condition.as_deref()), pair("sort", sort)];
+        let decimals = self.decimals.parameter();
+        let pairs = [
+            pair("filter", self.condition.as_deref()),
+            pair("decimals", decimals.as_deref()),
+            pair("sort", sort),
+        ];
         format!("?{}", pairs.map(Option::unwrap_or_default).concat())
     }
 
     fn form(&self, columns: &[Column]) -> Markup {
+        // A refused comparison stays in the form, to be corrected.
+        let refused = self.asked.as_ref().filter(|_| self.refusal.is_some());
+        let operators =
+            conditions::OPERATORS.into_iter().chain([conditions::EMPTY, conditions::FILLED]);
         html! {
             form.filters.rows {
                 @if !columns.is_empty() {
-                    label { "Field" select name="field" { @for it in columns { option value=(path_of(it)) { (name_of(it)) } } } }
-                    label { "Comparison" select name="is" { @for (sign, words) in conditions::OPERATORS { option value=(sign) { (words) } } } }
-                    label { "Value" input name="value" spellcheck="false" autocomplete="off"; }
+                    label { "Field" select name="field" { @for column in columns {
+                        @let path = path_of(column);
+                        option value=(path) selected[refused.is_some_and(|asked| asked.path == path)] { (name_of(column)) }
+                    } } }
+                    label { "Comparison" select name="is" { @for (sign, words) in operators {
+                        option value=(sign) selected[refused.is_some_and(|asked| asked.operator == sign)] { (words) }
+                    } } }
+                    label {
+                        "Value"
+                        input name="value" value=[refused.map(|asked| &asked.typed)] spellcheck="false" autocomplete="off"
+                            aria-invalid=[refused.map(|_| "true")] aria-describedby=[refused.map(|_| "refusal")] autofocus[refused.is_some()];
+                    }
                 }
                 label.wide.extra[self.condition.is_none() && !columns.is_empty()] {
                     "Condition" input name="filter" value=[&self.condition] placeholder="asset.price < 300" spellcheck="false";
                 }
+                @if let Some(decimals) = self.decimals.parameter() { input type="hidden" name="decimals" value=(decimals); }
                 @if let Some(sort) = &self.sort { input type="hidden" name="sort" value=(sort); }
                 button { "Filter" }
             }

@@ -15,6 +15,7 @@ use crate::{
     Page, classes, editing, filters, layout,
     reader::{self, Reader},
     respond, schema,
+    table::Sample,
 };
 
 /// The data of the first asset, which people may change.
@@ -174,7 +175,7 @@ fn fields(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
             "Your key is no issuer of " (layout::class(name)) ", so the validators will refuse the asset. An administrator of the class can add it: "
             code { "cairn class update " (name) " --add-issuer " span {} }
         }
-        fieldset #class-data data-class=(version.definition.get()) { legend { "Data" } (schema::inputs(&version, &rules, "data_schema").unwrap_or(free)) }
+        fieldset #class-data data-class=(version.definition.get()) data-usual-types=(Sample::of(reader, name, None)?.types()) { legend { "Data" } (schema::inputs(&version, &rules, "data_schema").unwrap_or(free)) }
         @if let Some(inputs) = schema::inputs(&version, &rules, "metadata_schema") { fieldset #class-metadata { legend { "Metadata" } (inputs) } }
     })
 }

@@ -24,6 +24,9 @@ const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// All rows of a table, with all their fields.
 pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiError> {
+    if let Some(refusal) = &table.refusal {
+        return Err(ApiError::Value { name: "value", wanted: refusal.clone() });
+    }
     let too_much = || {
         ApiError::TooMuch(format!(
             "a download has at most {ROWS_MAX} rows, {COLUMNS_MAX} fields and {} MiB: add a filter, or run \
