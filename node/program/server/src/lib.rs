@@ -32,8 +32,8 @@
 //! | tokio runtime | HTTP, mesh, the log, the mempool, streams |
 //! | blocking tasks | check the signatures of requests and of peers' batches, many at once |
 //! | index writer | writes the query index behind the commits |
-//! | `search` | checks the search index at the start, then reads stored blocks into it |
-//! | `accounts` | reads stored blocks into the index of accounts, while that is in use |
+//! | `search` | reads stored blocks into the search index |
+//! | `accounts`, with `accounts read`, `lookup` and `flush` | read stored blocks into the index of accounts, while that is in use |
 //! | one blocking task | runs the sinks of `cairn.toml` on a runtime of its own |
 //! | `heap` | returns free memory while the process is quiet |
 //! | `store-change` | copies the blocks into the other store, during a change |

@@ -6,26 +6,29 @@
 //!   [`columns`] chooses the paths that have a column. [`places`] identifies documents.
 //! * Writing: [`feed`] is the thread that indexes blocks, through [`writer`]. It shares its [`state`] with the
 //!   searches, and has [`options`].
-//! * Checks: [`opening`] compares the [`watermark`] with the store, and the [`files`] with their checksums. [`scrub`]
-//!   verifies the checksums again periodically, and [`merges`] does so before a merge.
+//! * Checks: [`opening`] compares the [`watermark`] with the store, and the [`files`] with their checksums. The
+//!   [`directory`] checks the [`pieces`] of large files when they are first read. [`scrub`] verifies all checksums
+//!   periodically, and [`merges`] does so before a merge.
 //! * Searching: [`text`] finds words, and [`candidates`] the documents of a selection. [`conditions`] translates
 //!   filters to queries, with the [`ranges`] of their values. [`collector`] keeps the first documents in an order, and
 //!   [`replaced`] finds the documents of earlier revisions.
 //!
 //! The index contains only copies. If it is missing, damaged, ahead of the store, or of another
 //! layout or chain, it is removed and rebuilt from the blocks. There is no [`Snapshot`] until the
-//! files of the index are checked and it contains all blocks that were stored at the start.
+//! index is open and contains all blocks that were stored at the start.
 
 mod candidates;
 mod collector;
 mod columns;
 mod conditions;
+mod directory;
 mod feed;
 mod files;
 mod merges;
 mod opening;
 mod options;
 mod paths;
+mod pieces;
 mod places;
 mod ranges;
 mod replaced;
@@ -55,6 +58,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 pub use self::files::remove_index;
+use self::opening::Check;
 use self::{
     conditions::QueryBuilder,
     feed::Feed,

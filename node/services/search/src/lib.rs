@@ -134,7 +134,7 @@ impl Search {
 
     /// Opens the index in a directory, which belongs to it alone. The index continues after the
     /// last block that it has; an index that cannot be used is rebuilt. Returns immediately. Until
-    /// the index is checked and complete, searches fail with [`StoreError::Unreachable`].
+    /// the index is open and complete, searches fail with [`StoreError::Unreachable`].
     ///
     /// # Errors
     /// When the thread cannot be started.
@@ -143,10 +143,10 @@ impl Search {
         store: Arc<dyn StoreReader>,
         metrics: Arc<Metrics>,
     ) -> Result<Self, StoreError> {
-        Self::open_recording(directory, store, metrics, &Findings::ignored())
+        Self::open_with(directory, store, metrics, Options::default(), Findings::ignored())
     }
 
-    /// Like [`Search::open`], and adds to `findings` what is wrong with the index.
+    /// Like [`Search::open`], but checks all files first, and adds to `findings` what is wrong with them.
     ///
     /// # Errors
     /// When the thread cannot be started.
@@ -156,8 +156,17 @@ impl Search {
         metrics: Arc<Metrics>,
         findings: &Findings<IndexProblem>,
     ) -> Result<Self, StoreError> {
-        let options = Options::default();
-        let index = Index::open(directory, Arc::clone(&store), metrics, options, findings.clone())?;
+        Self::open_with(directory, store, metrics, Options::examining(), findings.clone())
+    }
+
+    fn open_with(
+        directory: &FilePath,
+        store: Arc<dyn StoreReader>,
+        metrics: Arc<Metrics>,
+        options: Options,
+        findings: Findings<IndexProblem>,
+    ) -> Result<Self, StoreError> {
+        let index = Index::open(directory, Arc::clone(&store), metrics, options, findings)?;
         Ok(Self { store, index: Some(index), off: None })
     }
 

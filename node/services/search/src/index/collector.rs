@@ -17,6 +17,7 @@ use tantivy::{
     DocId, Score, SegmentOrdinal, SegmentReader,
     collector::{Collector, SegmentCollector},
     columnar::{Column, StrColumn},
+    query::Weight,
 };
 
 use super::{
@@ -191,6 +192,31 @@ impl Collector for FirstCollector {
             matched: 0,
             batch: Batch::default(),
         })
+    }
+
+    /// Opens the columns only of a segment with matches, because opening checks a whole column.
+    fn collect_segment(
+        &self,
+        weight: &dyn Weight,
+        segment: SegmentOrdinal,
+        reader: &SegmentReader,
+    ) -> tantivy::Result<tantivy::Result<FirstDocuments>> {
+        let mut opened = None;
+        weight.for_each_no_score(reader, &mut |documents| {
+            if !documents.is_empty()
+                && let Ok(collector) =
+                    opened.get_or_insert_with(|| self.for_segment(segment, reader))
+            {
+                if reader.has_deletes() {
+                    let mut alive = documents.to_vec();
+                    alive.retain(|document| !reader.is_deleted(*document));
+                    collector.collect_block(&alive);
+                } else {
+                    collector.collect_block(documents);
+                }
+            }
+        })?;
+        Ok(opened.map_or_else(|| Ok(FirstDocuments::default()), |collector| collector?.harvest()))
     }
 
     fn requires_scoring(&self) -> bool {

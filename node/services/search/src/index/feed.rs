@@ -36,7 +36,7 @@ pub(super) use self::purge::PurgeRequests;
 use super::{
     Command, IndexState, Options, Snapshot,
     files::{Defect, META_FILE},
-    opening::{OpenError, OpenIndex},
+    opening::{Check, OpenError, OpenIndex},
     writer::Writer,
 };
 use crate::IndexProblem;
@@ -104,6 +104,8 @@ pub(super) struct Feed {
     /// Searches are possible once the index has this block: the store's tip at the start or at the last rebuild, or the
     /// later block at which the store has joined the chain.
     searchable_from: Height,
+    /// How the files are checked when the index is opened next.
+    check: Check,
     /// Number of failures since the last commit.
     failures: u32,
     /// Why the index must be rebuilt although the checksums of its files match.
@@ -143,6 +145,7 @@ impl Feed {
             metrics,
             options,
             runtime,
+            check: options.first_check,
             failures: 0,
             rebuild_because: None,
             logged_errors: HashSet::new(),
@@ -174,6 +177,7 @@ impl Feed {
         // Opening the index compares its files with their checksums, which is all that `Command::Check` asks for.
         self.state.replace_command(Command::Check, Command::Follow);
         let Some(mut open) = self.open_or_create()? else { return Ok(()) };
+        self.check = Check::Full;
         self.committed = open.watermark.height;
         self.uncommitted = BatchSize::default();
         self.publish_read_height(open.watermark.height);
@@ -202,9 +206,10 @@ impl Feed {
             return self.create_empty(defect).map(Some);
         }
         let state = &self.state;
-        let opened = OpenIndex::open(&state.directory, &state.fields, &*self.store, &|| {
-            !state.is_stopping()
-        });
+        let opened =
+            OpenIndex::open(&state.directory, &state.fields, &*self.store, self.check, &|| {
+                !state.is_stopping()
+            });
         match opened {
             Ok(open) => Ok(Some(open)),
             Err(OpenError::Interrupted) => Ok(None),
@@ -242,6 +247,9 @@ impl Feed {
     /// Decides whether to rebuild the index after a failure, and waits with exponential backoff.
     fn recover(&mut self, error: &FeedError) {
         self.log_once(error);
+        if matches!(error, FeedError::Panic) {
+            self.check = Check::Full;
+        }
         // An unreachable store is no failure of the index: it neither lengthens the pause nor counts towards a rebuild.
         if !matches!(error, FeedError::Store(StoreError::Unreachable(_))) {
             self.failures += 1;

@@ -13,6 +13,8 @@ use tantivy::{Index, IndexMeta, directory::footer::Footer, index::SegmentCompone
 
 /// The file in which tantivy lists the segments.
 pub(super) const META_FILE: &str = "meta.json";
+/// The end of the name of the file that has the checksums of another one's [`pieces`](super::pieces).
+pub(super) const SUMS_SUFFIX: &str = ".sums";
 /// The size of the pieces in which files are read for their checksums.
 pub(super) const PIECE_BYTES: usize = 256 * 1024;
 
@@ -20,6 +22,11 @@ pub(super) const PIECE_BYTES: usize = 256 * 1024;
 // magic number. Both constants repeat those of tantivy.
 const FOOTER_MAGIC: u32 = 1337;
 const FOOTER_BYTES_MAX: u32 = 50_000;
+
+/// The bytes that were compared with checksums, by directory.
+#[cfg(test)]
+pub(super) static READ_BYTES: parking_lot::Mutex<std::collections::BTreeMap<PathBuf, u64>> =
+    parking_lot::Mutex::new(std::collections::BTreeMap::new());
 
 /// The reason why an index cannot be used.
 pub(super) struct Defect {
@@ -97,7 +104,7 @@ pub(super) fn unlisted_files(directory: &Path, index: &Index) -> tantivy::Result
     for entry in fs::read_dir(directory)? {
         if let Ok(name) = entry?.file_name().into_string()
             && is_segment_file(&name)
-            && !listed.contains(Path::new(&name))
+            && !listed.contains(Path::new(name.strip_suffix(SUMS_SUFFIX).unwrap_or(&name)))
         {
             files.insert(name);
         }
@@ -114,7 +121,17 @@ pub(super) fn check_file(
     open: fn(&Path) -> io::Result<File>,
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), CheckError> {
-    let why = match open(&path).and_then(|file| matches_checksum(&file, should_continue)) {
+    read_checked(path, open, should_continue, &mut |_| {})
+}
+
+/// Does [`check_file`], and passes all bytes of the file to `take`.
+pub(super) fn read_checked(
+    path: PathBuf,
+    open: fn(&Path) -> io::Result<File>,
+    should_continue: &dyn Fn() -> bool,
+    take: &mut dyn FnMut(&[u8]),
+) -> Result<(), CheckError> {
+    let why = match open(&path).and_then(|file| matches_checksum(&file, should_continue, take)) {
         Ok(true) => return Ok(()),
         Ok(false) if !should_continue() => return Err(CheckError::Interrupted),
         Ok(false) => "its checksum does not match".to_owned(),
@@ -123,8 +140,18 @@ pub(super) fn check_file(
     Err(CheckError::Damaged(Defect { path, why }))
 }
 
+/// Adds to [`READ_BYTES`].
+#[cfg(test)]
+pub(super) fn count_read(file: &Path, bytes: usize) {
+    *READ_BYTES.lock().entry(file.parent().unwrap().to_owned()).or_default() += bytes as u64;
+}
+
 /// Also false if `should_continue` ended the check.
-fn matches_checksum(file: &File, should_continue: &dyn Fn() -> bool) -> io::Result<bool> {
+fn matches_checksum(
+    file: &File,
+    should_continue: &dyn Fn() -> bool,
+    take: &mut dyn FnMut(&[u8]),
+) -> io::Result<bool> {
     let content = read_footer(file)?;
     let mut hasher = crc32fast::Hasher::new();
     let mut offset = 0;
@@ -137,8 +164,10 @@ fn matches_checksum(file: &File, should_continue: &dyn Fn() -> bool) -> io::Resu
         let piece = &mut buffer[..left.min(PIECE_BYTES)];
         file.read_exact_at(piece, offset)?;
         hasher.update(piece);
+        take(piece);
         offset += piece.len() as u64;
     }
+    take(&content.following);
     Ok(hasher.finalize() == content.checksum)
 }
 
@@ -146,6 +175,8 @@ fn matches_checksum(file: &File, should_continue: &dyn Fn() -> bool) -> io::Resu
 struct Content {
     length: u64,
     checksum: u32,
+    /// The rest of the file.
+    following: Vec<u8>,
 }
 
 fn read_footer(file: &File) -> io::Result<Content> {
@@ -161,8 +192,9 @@ fn read_footer(file: &File) -> io::Result<Content> {
     let footer_start = footer_end.checked_sub(footer_length.into()).ok_or_else(truncated)?;
     let mut footer = vec![0; footer_length as usize];
     file.read_exact_at(&mut footer, footer_start)?;
-    let footer: Footer = serde_json::from_slice(&footer)?;
-    Ok(Content { length: footer_start, checksum: footer.crc })
+    let checksum = serde_json::from_slice::<Footer>(&footer)?.crc;
+    footer.extend(trailer.as_flattened());
+    Ok(Content { length: footer_start, checksum, following: footer })
 }
 
 /// Whether a file belongs to an index. In `.managed.json`, tantivy lists the files that it has created. Only earlier

@@ -9,22 +9,30 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::files::open_uncached;
 use cairn_ledger::ids::{BlockId, ChainId, Height};
 use cairn_store::{StoreError, StoreReader};
-use tantivy::{Index, IndexMeta, IndexReader, ReloadPolicy};
+use tantivy::{Index, IndexMeta, IndexReader, IndexSettings, ReloadPolicy};
 
 use super::{
     columns::Columns,
-    files::{
-        CheckError, Defect, META_FILE, check_file, clear_directory, segment_files, unlisted_files,
-    },
+    directory::CheckedDirectory,
+    files::{CheckError, Defect, META_FILE, clear_directory, segment_files, unlisted_files},
+    pieces::check_whole,
     schema::Fields,
     watermark::Watermark,
 };
 
 /// Maximum number of bytes of an error that are logged. Some errors contain everything that was read.
 const WHY_BYTES_MAX: usize = 200;
+
+/// When the files of an index are compared with their checksums.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Check {
+    /// The pieces of large files are checked when they are first read, and the other files at once.
+    WhenRead,
+    /// All files are checked at once.
+    Full,
+}
 
 /// An index that can be used.
 pub(super) struct OpenIndex {
@@ -38,6 +46,7 @@ pub(super) struct OpenIndex {
 /// An index that belongs to the blocks of the store, and whose files are not checked yet.
 pub(super) struct UncheckedIndex {
     index: Index,
+    checked_directory: CheckedDirectory,
     metas: IndexMeta,
     watermark: Watermark,
 }
@@ -62,24 +71,35 @@ impl From<CheckError> for OpenError {
 }
 
 impl OpenIndex {
-    /// Reads all files and compares them with their checksums, then opens the index. Ends early
-    /// when `should_continue` returns false.
+    /// Checks the files, and opens the index. Ends early when `should_continue` returns false.
     pub(super) fn open(
         directory: &Path,
         fields: &Fields,
         store: &dyn StoreReader,
+        check: Check,
         should_continue: &dyn Fn() -> bool,
     ) -> Result<Self, OpenError> {
         let unchecked = UncheckedIndex::open(directory, fields, store)?;
+        let mut deferred = Vec::new();
         for file in unchecked.files() {
-            check_file(directory.join(file), open_uncached, should_continue)?;
+            if check == Check::WhenRead && unchecked.checked_directory.check_when_read(&file) {
+                deferred.push(file);
+            } else {
+                check_whole(&directory.join(file), should_continue)?;
+            }
         }
         let UncheckedIndex { index, watermark, .. } = unchecked;
         // The list of columns is invalid if it is damaged, or has more columns than this version allows.
         let Some(columns) = Columns::decode(&watermark.columns) else {
             return Err(unusable(directory, "it has other columns"));
         };
-        let reader = open_reader(&index).map_err(|error| unusable(directory, error))?;
+        let reader = open_reader(&index).or_else(|error| {
+            // The check names the file, if one is damaged.
+            for file in deferred {
+                check_whole(&directory.join(file), should_continue)?;
+            }
+            Err(unusable(directory, error))
+        })?;
         Ok(Self { index, reader, watermark, columns })
     }
 
@@ -90,7 +110,11 @@ impl OpenIndex {
         chain: ChainId,
     ) -> tantivy::Result<Self> {
         clear_directory(directory)?;
-        let index = Index::create_in_dir(directory, fields.schema.clone())?;
+        let index = Index::create(
+            CheckedDirectory::open(directory)?,
+            fields.schema.clone(),
+            IndexSettings::default(),
+        )?;
         let reader = open_reader(&index)?;
         Ok(Self { index, reader, watermark: Watermark::empty(chain), columns: Columns::default() })
     }
@@ -116,7 +140,10 @@ impl UncheckedIndex {
         if let Err(error) = File::open(&meta_file) {
             return Err(OpenError::Unusable(Defect { path: meta_file, why: error.to_string() }));
         }
-        let index = Index::open_in_dir(directory).map_err(|error| unusable(directory, error))?;
+        let checked_directory =
+            CheckedDirectory::open(directory).map_err(|error| unusable(directory, error))?;
+        let index =
+            Index::open(checked_directory.clone()).map_err(|error| unusable(directory, error))?;
         if index.schema() != fields.schema {
             return Err(unusable(directory, "it has another layout"));
         }
@@ -142,7 +169,7 @@ impl UncheckedIndex {
         if watermark.documents.is_some_and(|expected| expected != documents) {
             return Err(unusable(directory, "its list of files is damaged"));
         }
-        Ok(Self { index, metas, watermark })
+        Ok(Self { index, checked_directory, metas, watermark })
     }
 
     /// The files, relative to the directory of the index.

@@ -1,6 +1,8 @@
-//! The settings of the indexing thread. Only tests change them.
+//! The settings of the indexing thread. Only tests and an examination change them.
 
 use std::time::Duration;
+
+use super::Check;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Options {
@@ -24,6 +26,15 @@ pub(crate) struct Options {
     /// The nice value of indexing. With 10 it gets a tenth of the time of other threads on a busy
     /// machine. With 19, clients there would wait seconds for what they have just written.
     pub(super) nice: i32,
+    /// The check at the start. Later ones are full, because they follow a failure.
+    pub(super) first_check: Check,
+}
+
+impl Options {
+    /// Checks all files before the index is used.
+    pub(crate) fn examining() -> Self {
+        Self { first_check: Check::Full, ..Self::default() }
+    }
 }
 
 impl Default for Options {
@@ -37,6 +48,7 @@ impl Default for Options {
             retry_pause: Duration::from_secs(1),
             finish_merges: false,
             nice: 10,
+            first_check: Check::WhenRead,
         }
     }
 }

@@ -50,23 +50,25 @@ pub(super) fn find_places(
     searcher: &Searcher,
     query: &dyn Query,
 ) -> tantivy::Result<BTreeSet<u64>> {
-    let columns = PlaceColumns::open(searcher)?;
     let addresses = searcher.search(query, &DocSetCollector)?;
-    Ok(addresses.into_iter().filter_map(|address| columns.packed_place(address)).collect())
+    Ok(packed_places(searcher, addresses)?.into_iter().collect())
 }
 
-/// The column of places of each segment.
-pub(super) struct PlaceColumns(Vec<Column<u64>>);
-
-impl PlaceColumns {
-    pub(super) fn open(searcher: &Searcher) -> tantivy::Result<Self> {
-        let columns = searcher.segment_readers().iter().map(place_column);
-        Ok(Self(columns.collect::<tantivy::Result<_>>()?))
+/// The packed places of documents. It opens only the columns of their segments, because opening checks a whole column.
+pub(super) fn packed_places(
+    searcher: &Searcher,
+    addresses: impl IntoIterator<Item = DocAddress>,
+) -> tantivy::Result<Vec<u64>> {
+    let mut columns = vec![None; searcher.segment_readers().len()];
+    let mut places = Vec::new();
+    for DocAddress { segment_ord, doc_id } in addresses {
+        let column = match &mut columns[segment_ord as usize] {
+            Some(column) => column,
+            closed => closed.insert(place_column(searcher.segment_reader(segment_ord))?),
+        };
+        places.extend(column.first(doc_id));
     }
-
-    pub(super) fn packed_place(&self, address: DocAddress) -> Option<u64> {
-        self.0[address.segment_ord as usize].first(address.doc_id)
-    }
+    Ok(places)
 }
 
 /// Places, and the query for their documents. A place has no term, so the query reads the column.

@@ -103,6 +103,9 @@ impl SegmentRevisions {
         let query = builder.fields.term_query(terms::REVISION);
         let weight = query.weight(EnableScoring::disabled_from_searcher(builder.searcher))?;
         weight.for_each_no_score(reader, &mut |documents| revisions.documents.extend(documents))?;
+        if revisions.documents.is_empty() {
+            return Ok(revisions);
+        }
         let places = place_column(reader)?;
         let short_ids = reader.fast_fields().u64(SHORT_ID_FIELD)?;
         for (index, document) in revisions.documents.iter().enumerate() {

@@ -16,6 +16,9 @@ use super::{
     opening::{OpenError, UncheckedIndex},
 };
 
+/// The pause while the index is opened or built. A start does not check all files, so the first pass follows it soon.
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+
 /// The thread that compares the files with their checksums.
 pub(super) struct Scrub {
     pub(super) state: Arc<IndexState>,
@@ -28,13 +31,13 @@ impl Scrub {
     pub(super) fn run(self) {
         loop {
             let pass = Stopwatch::start();
-            // Without a snapshot, the index is checked or built anyway.
-            if self.state.is_searchable()
-                && let Some(defect) = self.find_defect()
-            {
+            let mut interval = self.period;
+            if !self.state.is_searchable() {
+                interval = interval.min(RETRY_PAUSE);
+            } else if let Some(defect) = self.find_defect() {
                 self.state.report_damage(&defect);
             }
-            if !self.sleep(self.period.saturating_sub(pass.elapsed())) {
+            if !self.sleep(interval.saturating_sub(pass.elapsed())) {
                 return;
             }
         }

@@ -5,6 +5,7 @@ mod costs;
 mod erasure;
 mod figures;
 mod labels;
+mod start;
 
 use std::{collections::BTreeSet, fs, os::unix::fs::PermissionsExt, path::PathBuf, time::Duration};
 
@@ -135,6 +136,7 @@ const SWIFT: Options = Options {
     finish_merges: true,
     // On a busy machine the index would hardly get any time.
     nice: 0,
+    first_check: Check::WhenRead,
 };
 
 fn eventually(what: &str, holds: impl Fn() -> bool) {

@@ -16,7 +16,7 @@ use tantivy::{
 use super::{
     Index, Snapshot,
     conditions::{Clauses, all_of},
-    places::{PlaceColumns, pack_place, unpack_place},
+    places::{pack_place, packed_places, unpack_place},
     terms::{self, has_exact_term, search_terms},
 };
 use crate::{Collection, Matches, ranking::Ranking, records, text::TextQuery};
@@ -88,10 +88,9 @@ impl Index {
         let best =
             snapshot.searcher.search(&*query, &TopDocs::with_limit(limit + 1).order_by_score())?;
         let is_complete = best.len() <= limit;
-        let columns = PlaceColumns::open(&snapshot.searcher)?;
-        let packed =
-            best.into_iter().take(limit).filter_map(|(_, address)| columns.packed_place(address));
-        Ok(Matches { places: packed.map(unpack_place).collect(), is_complete })
+        let addresses = best.into_iter().take(limit).map(|(_, address)| address);
+        let packed = packed_places(&snapshot.searcher, addresses)?;
+        Ok(Matches { places: packed.into_iter().map(unpack_place).collect(), is_complete })
     }
 
     fn build_word_query(

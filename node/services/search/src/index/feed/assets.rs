@@ -1,12 +1,21 @@
 //! A cache of the assets that were transferred recently. The document of a transfer has the data and the origin of
 //! its asset, whose CREATE may be in an old block. The *origin* is the asset's kind, class and issuers.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+};
 
 use cairn_api_types::AssetOrigin;
-use cairn_ledger::ids::{Height, PublicKey, TransactionId};
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, PublicKey, TransactionId},
+};
 use cairn_query::origin::first_transaction;
-use cairn_store::{StoreError, StoreReader};
+use cairn_store::{StoreError, StoreReader, together::read_together};
 
 use crate::transaction::Transaction;
 
@@ -27,11 +36,31 @@ pub(super) struct CachedAsset {
     pub(super) is_record: bool,
 }
 
+impl CachedAsset {
+    /// `None` if the store has no transaction there.
+    fn read(store: &dyn StoreReader, creation: Place) -> Result<Option<Self>, StoreError> {
+        let Some(bytes) = store.transaction(creation)? else { return Ok(None) };
+        Ok(Transaction::parse_for_index(&bytes).map(|creation| Self {
+            data: creation.own_data_text(),
+            origin: creation.origin(None),
+            is_record: creation.is_revision(),
+        }))
+    }
+
+    /// An estimate of its memory.
+    fn bytes(&self) -> usize {
+        let data_bytes = self.data.as_ref().map_or(0, |data| data.len());
+        ASSET_BYTES + data_bytes + self.origin.issuers.len() * size_of::<PublicKey>()
+    }
+}
+
 #[derive(Default)]
 pub(super) struct AssetCache {
     assets: HashMap<TransactionId, CachedAsset>,
     /// An estimate of the memory of `assets`.
     bytes: usize,
+    /// The first miss reads all missing assets of this block together.
+    pub(super) next_block: Option<Height>,
 }
 
 impl AssetCache {
@@ -41,56 +70,71 @@ impl AssetCache {
         id: TransactionId,
         store: &dyn StoreReader,
     ) -> Result<Option<CachedAsset>, StoreError> {
+        if !self.assets.contains_key(&id)
+            && let Some(height) = self.next_block.take()
+        {
+            self.prefetch(height, store);
+        }
         if let Some(asset) = self.assets.get(&id) {
             return Ok(Some(asset.clone()));
         }
         let Some(place) = first_transaction(store, &id)? else { return Ok(None) };
-        let Some(bytes) = store.transaction(place)? else { return Ok(None) };
-        let Some(creation) = Transaction::parse_for_index(&bytes) else { return Ok(None) };
-        let asset = CachedAsset {
-            data: creation.own_data_text(),
-            origin: creation.origin(None),
-            is_record: creation.is_revision(),
-        };
+        let Some(asset) = CachedAsset::read(store, place)? else { return Ok(None) };
         self.insert(id, asset.clone());
         Ok(Some(asset))
     }
 
-    /// Announces the CREATEs that the transfers of a block need. A store that has dropped old blocks reads them from a
-    /// backup, and can then download each file once for all of them.
-    pub(super) fn prefetch(&self, height: Height, store: &dyn StoreReader) {
-        // A store that has dropped no block reads nothing from a backup.
-        if store.dropped_to() == Height(0) {
-            return;
-        }
-        // Errors are ignored here, because the later read reports them.
+    /// Reads the missing assets of a block together, up to [`BYTES_MAX`]. It ignores errors, because
+    /// [`Self::get_or_read`] reports them.
+    fn prefetch(&mut self, height: Height, store: &dyn StoreReader) {
         let Ok(rows) = store.rows(height) else { return };
-        let mut creations = Vec::new();
-        for transaction in &rows.committed {
-            let creates_asset = transaction.asset == transaction.id;
-            if !creates_asset
-                && !self.assets.contains_key(&transaction.asset)
-                && let Ok(Some(place)) = first_transaction(store, &transaction.asset)
-            {
-                creations.push(place);
+        self.clear_if_full();
+        let transfers = rows.committed.iter().filter(|committed| committed.asset != committed.id);
+        let mut missing: Vec<_> = transfers.map(|transfer| transfer.asset).collect();
+        missing.retain(|id| !self.assets.contains_key(id));
+        missing.sort_unstable();
+        missing.dedup();
+        let locate = |id: &TransactionId| Some((first_transaction(store, id).ok()??, *id));
+        let mut creations: Vec<_> = read_together(&missing, locate).into_iter().flatten().collect();
+        creations.sort_unstable_by_key(|(place, _)| (place.height, place.index));
+        // A store that reads dropped blocks from a backup can then download each file once.
+        store.prefetch(&Vec::from_iter(creations.iter().map(|(place, _)| *place)));
+        let read_bytes = AtomicUsize::new(0);
+        let assets = read_together(&creations, |(place, id)| {
+            if read_bytes.load(Relaxed) >= BYTES_MAX {
+                return None;
             }
+            let Ok(asset) = CachedAsset::read(store, *place) else {
+                // The other reads would probably fail too, each after a timeout.
+                read_bytes.fetch_add(BYTES_MAX, Relaxed);
+                return None;
+            };
+            let asset = asset?;
+            read_bytes.fetch_add(asset.bytes(), Relaxed);
+            Some((*id, asset))
+        });
+        for (id, asset) in assets.into_iter().flatten() {
+            self.bytes += asset.bytes();
+            self.assets.insert(id, asset);
         }
-        store.prefetch(&creations);
     }
 
     pub(super) fn clear(&mut self) {
         self.assets.clear();
         self.bytes = 0;
+        self.next_block = None;
     }
 
     fn insert(&mut self, id: TransactionId, asset: CachedAsset) {
+        self.clear_if_full();
+        self.bytes += asset.bytes();
+        self.assets.insert(id, asset);
+    }
+
+    fn clear_if_full(&mut self) {
         if self.bytes >= BYTES_MAX {
             self.clear();
         }
-        let data_bytes = asset.data.as_ref().map_or(0, |data| data.len());
-        let issuer_bytes = asset.origin.issuers.len() * size_of::<PublicKey>();
-        self.bytes += ASSET_BYTES + data_bytes + issuer_bytes;
-        self.assets.insert(id, asset);
     }
 }
 

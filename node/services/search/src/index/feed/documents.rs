@@ -32,10 +32,8 @@ impl Feed {
     ) -> Result<Vec<IndexDocument>, FeedError> {
         let height = open.watermark.height.next();
         let block = self.store.block_to_follow(height)?;
-        // A single transaction reads at most one CREATE, so there are no downloads to combine.
-        if block.body.len() > 1 {
-            self.assets.prefetch(height, &*self.store);
-        }
+        // A single transaction reads at most one CREATE, so there are no reads to combine.
+        self.assets.next_block = (block.body.len() > 1).then_some(height);
         let mut documents = Vec::with_capacity(block.body.len());
         for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
             if *outcome != Outcome::Committed {
