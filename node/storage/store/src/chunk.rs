@@ -15,11 +15,11 @@ pub(crate) mod steps;
 use cairn_ledger::{
     block::Place,
     encoding::{DecodeError, Reader, Writer},
-    ids::{Hash, Height, OutputReference, TransactionId},
-    state::{RowSum, StateHash},
+    ids::{Height, OutputReference, TransactionId},
+    state::RowSum,
 };
 
-use crate::{BlockTree, StoreError};
+use crate::{IdRange, StoreError};
 
 /// A snapshot has one partition for each first byte of an id.
 pub(super) const PARTITIONS: usize = 256;
@@ -116,6 +116,12 @@ pub(super) struct ChunkReader {
 }
 
 impl ChunkReader {
+    /// A reader for the chunks of [`IdRange::all_after`] an id.
+    pub(super) fn after(id: TransactionId) -> Self {
+        let next = IdRange::all_after(&id).first().map(|range| usize::from(range.partition()));
+        Self { partition: next.unwrap_or(PARTITIONS), last_id: Some(id), rows: RowSum::default() }
+    }
+
     /// Decodes the next chunk, checks the order of its [`PastRows`], and adds them to the sum. The steps are not
     /// checked here: the draft of the index decodes them, compares them with the transactions, and hashes them.
     pub(super) fn read<'a>(&mut self, chunk: &'a [u8]) -> Result<Chunk<'a>, DecodeError> {
@@ -161,28 +167,9 @@ impl ChunkReader {
         Ok(())
     }
 
-    /// Checks that the snapshot after `last` is complete, and has the certified state. Returns the hash of that
-    /// state. `outputs` is the hash of the snapshot's unspent outputs, which before protocol 4 is the whole hash.
-    /// The other rows are then proven only by the validators that have sent or confirmed each chunk.
-    pub(super) fn finish(
-        self,
-        outputs: StateHash,
-        tree: &BlockTree,
-        last: Height,
-        state_root: Hash,
-    ) -> Result<StateHash, StoreError> {
-        // The protocol is not known here. If the outputs alone do not have the certified root, it must be that of
-        // protocol 4, which also covers the past. For that protocol the caller has put `last` into the tree, so a tree
-        // without it means that the outputs are wrong.
-        let state = if outputs.root() == state_root {
-            Some(outputs)
-        } else {
-            tree.frontier(last).ok().map(|blocks| outputs.with_past(self.rows, blocks))
-        };
-        match state {
-            Some(state) if self.partition == PARTITIONS && state.root() == state_root => Ok(state),
-            _ => Err(refused("its rows do not have the hash that the validators have certified")),
-        }
+    /// Whether all partitions have ended.
+    pub(super) fn is_complete(&self) -> bool {
+        self.partition == PARTITIONS
     }
 }
 

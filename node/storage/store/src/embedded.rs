@@ -368,6 +368,18 @@ impl Snapshots for Embedded {
         self.index.chunk(height, range)
     }
 
+    fn wait_for_chunk(&self, height: Height, range: IdRange) {
+        self.index.wait_for_chunk(height, range);
+    }
+
+    fn unfinished(&self) -> Option<crate::UnfinishedSnapshot> {
+        self.index.unfinished()
+    }
+
+    fn discard_unfinished(&self) {
+        self.index.discard_unfinished();
+    }
+
     /// Builds the new index beside the old one, as a *draft*, writes the block `last` to the log, and then puts the
     /// draft in place. After a crash before the draft is finished, the store opens with the old index. The log may have
     /// `last` then, but the replay ends at the first block that the log lacks.

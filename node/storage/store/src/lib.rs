@@ -99,7 +99,7 @@ pub use lookup::{
 };
 pub use past::add_past;
 pub use rows::{Committed, Created, Refused, Rows};
-pub use snapshot::{IdRange, SnapshotPart, snapshot_parts};
+pub use snapshot::{IdRange, SnapshotPart, UnfinishedSnapshot, snapshot_not_ready, snapshot_parts};
 pub use traits::{
     BlockWithChanges, Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter,
     TipAndState,

@@ -53,11 +53,10 @@ pub(crate) fn compute_state_with_past(
     let blocks = tree.frontier(tip.height)?;
     let mut reader = ChunkReader::default();
     for part in snapshot_parts(snapshots, tip.height) {
-        match part? {
-            SnapshotPart::Chunk(chunk) => {
-                reader.read(&chunk).map_err(refused)?;
-            }
-            SnapshotPart::EndOfPartition => reader.end_partition()?,
+        if let SnapshotPart::Chunk(chunk) = part? {
+            reader.read(&chunk).map_err(refused)?;
+        } else {
+            reader.end_partition()?;
         }
     }
     Ok(state.with_past(reader.rows, blocks))

@@ -9,7 +9,7 @@ use std::{iter, ops::RangeInclusive};
 use bytes::Bytes;
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
-    ids::{Height, TransactionId},
+    ids::{BlockId, Height, TransactionId},
 };
 
 use crate::{Snapshots, StoreError};
@@ -17,10 +17,23 @@ use crate::{Snapshots, StoreError};
 /// A part of a snapshot. The parts come in the order of the ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotPart {
+    /// Stands for all parts that the store has of an [`UnfinishedSnapshot`]. Only the first part may be this one.
+    Kept,
     /// The result of [`Snapshots::chunk`].
     Chunk(Bytes),
     /// The end of the ids with one first byte. A snapshot is complete after 256 of them.
     EndOfPartition,
+}
+
+/// A snapshot whose installation was interrupted. Nothing proves its rows yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnfinishedSnapshot {
+    /// The snapshot is the state after the block at this height.
+    pub height: Height,
+    /// The id of that block.
+    pub block: BlockId,
+    /// The ranges whose parts must follow [`SnapshotPart::Kept`], in order.
+    pub missing: Vec<IdRange>,
 }
 
 /// Transaction ids with the same first byte, given by their first eight bytes as a big-endian number.
@@ -35,6 +48,19 @@ impl IdRange {
     pub fn of_partition(partition: u8) -> Self {
         let first = u64::from(partition) << 56;
         Self { first, last: first | (u64::MAX >> 8) }
+    }
+
+    /// The ranges after the chunk whose greatest id is this one. A chunk has all ids with the same first eight bytes.
+    pub(crate) fn all_after(id: &TransactionId) -> Vec<Self> {
+        let front = u64::from_be_bytes(*id.0.first_chunk().expect("an id has 32 bytes"));
+        let Some(next) = front.checked_add(1) else { return Vec::new() };
+        let partitions = (next.to_be_bytes()[0]..=u8::MAX).map(Self::of_partition);
+        partitions.map(|range| Self { first: range.first.max(next), ..range }).collect()
+    }
+
+    /// The first eight bytes of its ids, as numbers.
+    pub(crate) fn fronts(self) -> RangeInclusive<u64> {
+        self.first..=self.last
     }
 
     /// Its lower and its upper half; `None` if it cannot be divided.
@@ -83,7 +109,13 @@ impl IdRange {
     }
 }
 
-/// Reads the snapshot after a block from a store in this process.
+/// The error for a chunk that will be there when the store has sorted its rows. Joining nodes look for its message in
+/// the answers of their peers, so that must not change.
+pub fn snapshot_not_ready() -> StoreError {
+    StoreError::Unreachable("the snapshot is being prepared".to_owned())
+}
+
+/// Reads the snapshot after a block from a store in this process. It waits while the store sorts its rows.
 pub fn snapshot_parts(
     store: &dyn Snapshots,
     height: Height,
@@ -100,6 +132,7 @@ pub(crate) fn read_ranges(
 ) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
     let next = move || {
         let range = ranges.pop()?;
+        store.wait_for_chunk(height, range);
         Some(match (store.chunk(height, range), range.halves()) {
             (Ok(Some(chunk)), _) => range.parts(chunk.into()).map(Ok).collect(),
             (Ok(None), Some([lower, upper])) => {

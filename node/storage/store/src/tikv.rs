@@ -505,6 +505,18 @@ impl Snapshots for TikvStore {
         self.index.chunk(height, range)
     }
 
+    fn wait_for_chunk(&self, height: Height, range: IdRange) {
+        self.index.wait_for_chunk(height, range);
+    }
+
+    fn unfinished(&self) -> Option<crate::UnfinishedSnapshot> {
+        self.index.unfinished()
+    }
+
+    fn discard_unfinished(&self) {
+        self.index.discard_unfinished();
+    }
+
     fn install(
         &self,
         last: &Block,

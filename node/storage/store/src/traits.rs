@@ -402,11 +402,24 @@ pub trait Snapshots {
     /// A chunk of the snapshot after the block at a height; `None` if it would be larger than a block.
     ///
     /// # Errors
-    /// [`StoreError::Unreachable`] when the height is not reached, or too far back.
+    /// [`StoreError::Unreachable`] when the height is not reached, or too far back, or
+    /// [not ready](crate::snapshot_not_ready).
     fn chunk(&self, height: Height, range: IdRange) -> Result<Option<Vec<u8>>, StoreError>;
+
+    /// Waits until the store has sorted its rows for a chunk, if it does so. That may take an hour, and ends early when
+    /// the store is interrupted.
+    fn wait_for_chunk(&self, height: Height, range: IdRange);
+
+    /// The snapshot above the tip of which an earlier [`Snapshots::install`] has left a part, also before a crash. Do
+    /// not call it during an installation.
+    fn unfinished(&self) -> Option<crate::UnfinishedSnapshot>;
+
+    /// Removes what an installation has left. Do not call it during one.
+    fn discard_unfinished(&self);
 
     /// Continues after the block `last`, whose certificate the caller has verified. `state_root` is from the
     /// header after `last`. From protocol 4 on, the [`BlockTree`] must have `last`. Nothing may be committed meanwhile.
+    /// If the parts end early, the store keeps them as an [unfinished](Snapshots::unfinished) snapshot.
     ///
     /// # Errors
     /// [`StoreError::Foreign`] when the store rejects the snapshot, and stays as before. After any

@@ -213,6 +213,18 @@ impl Snapshots for ChangingStore {
         snapshots(&*self.active()).chunk(height, range)
     }
 
+    fn wait_for_chunk(&self, height: Height, range: IdRange) {
+        snapshots(&*self.active()).wait_for_chunk(height, range);
+    }
+
+    fn unfinished(&self) -> Option<crate::UnfinishedSnapshot> {
+        snapshots(&*self.active()).unfinished()
+    }
+
+    fn discard_unfinished(&self) {
+        snapshots(&*self.active()).discard_unfinished();
+    }
+
     fn install(
         &self,
         last: &Block,

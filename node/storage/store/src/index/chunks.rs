@@ -1,16 +1,26 @@
 //! Computes a chunk of the snapshot for a validator that joins ([`crate::chunk`]). Each entry names its block, so the
 //! state at an earlier height is the index without the entries of later blocks. All validators get the same bytes.
+//!
+//! The rows are in the order of the chain, and a chunk has a range of ids. So each entry of a chunk costs a random read,
+//! unless the [`sorter`] has made a copy of the rows in the order of the ids.
 
-use std::collections::BTreeMap;
+mod scratch;
+mod sorted_rows;
+mod sorter;
+
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use cairn_ledger::{
+    block::Place,
     encoding::Writer,
     ids::{Height, OutputReference, TransactionId},
 };
 
+use self::sorted_rows::SortedRows;
+pub(super) use self::sorter::{SortLimits, Sorter};
 use super::{
-    Index,
-    entry::{FORWARDS, Family, id_key, key_bounds},
+    Index, Progress,
+    entry::{Entries, Entry, FORWARDS, Family, id_key, key_bounds},
     row::{Row, TransactionRow},
 };
 use crate::{
@@ -18,70 +28,146 @@ use crate::{
     chunk::{self, COMMITTED_BYTES, CommitStatus, PastRows, SPENT_BYTES, steps},
 };
 
+/// It is called before a row is read. Its error ends the chunk.
+type BeforeRead<'a> = &'a dyn Fn() -> Result<(), StoreError>;
+
 impl Index {
-    /// See [`crate::Snapshots::chunk`]. It stops reading at `bytes_max`.
+    /// See [`crate::Snapshots::chunk`]. It reads the rows at random, and stops at `bytes_max`.
     pub(crate) fn chunk(
         &self,
         height: Height,
         range: IdRange,
         bytes_max: usize,
     ) -> Result<Option<Vec<u8>>, StoreError> {
-        // An index that began with a snapshot knows no earlier state until it has the rows of all blocks before it.
-        let heights = self.progress(|progress| {
-            let lacks_history = progress.unlisted_after(Height(0)).is_some();
-            let oldest = if lacks_history { progress.snapshot } else { Height(0) };
-            oldest..=progress.height
-        });
-        if !heights.contains(&height) {
-            let (oldest, tip) = heights.into_inner();
-            let why =
-                format!("it has the state after blocks {oldest} to {tip}, not after {height}");
-            return Err(StoreError::Unreachable(why));
-        }
-        let ids = range.ids();
-        let mut rows = ChunkRows::default();
-        let first = id_key(ids.start());
-        let last = id_key(ids.end());
-        // An output's key is that of its transaction, followed by two bytes of its index.
-        let output_keys = (first << 16)..=(last << 16 | 0xFFFF);
-        for (family, keys) in
-            [(Family::Spenders, output_keys), (Family::Transactions, first..=last)]
-        {
-            for entry in self.entries(family, key_bounds(keys), FORWARDS) {
+        self.check_snapshot_height(height)?;
+        let mut chunk = ChunkRows::new(height, range, bytes_max);
+        self.add_rows(&mut chunk, &|| Ok(()))?;
+        Ok(chunk.encode())
+    }
+
+    /// The greatest id that a chunk of this index would have.
+    pub(super) fn last_id(&self) -> Result<Option<TransactionId>, StoreError> {
+        let mut last = None;
+        for family in [Family::Spenders, Family::Transactions] {
+            let mut last_key = None;
+            for entry in self.entries(family, key_bounds(0..=u64::MAX), !FORWARDS) {
                 let entry = entry?;
-                if entry.place().height > height {
-                    continue;
+                let key = id_key_of(family, &entry);
+                if *last_key.get_or_insert(key) != key {
+                    break;
                 }
-                match (family, self.with_lookup(|lookup| lookup.row(family, entry.key, entry.row))?)
-                {
-                    (Family::Transactions, Row::Transaction(row)) if ids.contains(&row.id) => {
-                        let status = CommitStatus {
-                            place: entry.place(),
-                            creates_asset: row.id == row.asset,
-                        };
-                        rows.add_transaction(status, &row);
-                    }
-                    (Family::Spenders, row) => {
-                        rows.spent
-                            .extend(row.spenders().filter(|(at, _)| ids.contains(&at.transaction)));
-                    }
-                    // A key is only the beginning of an id, so this transaction may be outside the range.
-                    _ => {}
-                }
-                if rows.bytes() > bytes_max {
-                    return Ok(None);
+                let row = self.with_lookup(|lookup| lookup.row(family, entry.key, entry.row))?;
+                last = last.max(row.spenders().map(|(at, _)| at.transaction).max());
+                if let Row::Transaction(row) = row {
+                    last = last.max(Some(row.id));
                 }
             }
         }
-        // A range without entries was not compared with the limit above, and its chunk still has the two counts.
-        Ok(if rows.bytes() <= bytes_max { Some(rows.encode()) } else { None })
+        Ok(last)
+    }
+
+    fn check_snapshot_height(&self, height: Height) -> Result<(), StoreError> {
+        let heights = self.progress(snapshot_heights);
+        if heights.contains(&height) {
+            return Ok(());
+        }
+        let (oldest, tip) = heights.into_inner();
+        let why = format!("it has the state after blocks {oldest} to {tip}, not after {height}");
+        Err(StoreError::Unreachable(why))
+    }
+
+    /// The length of all rows, flushed or not.
+    fn row_bytes(&self) -> u64 {
+        self.tables.read().active.end()
+    }
+
+    /// The entries of transactions, or of the spenders of their outputs, whose keys may be those of these ids.
+    fn entries_of_ids(&self, family: Family, ids: &RangeInclusive<TransactionId>) -> Entries<'_> {
+        let first = id_key(ids.start());
+        let last = id_key(ids.end());
+        let keys = match family {
+            Family::Spenders => (first << INDEX_BITS)..=(last << INDEX_BITS | 0xFFFF),
+            _ => first..=last,
+        };
+        self.entries(family, key_bounds(keys), FORWARDS)
+    }
+
+    fn add_rows(&self, chunk: &mut ChunkRows, before: BeforeRead<'_>) -> Result<(), StoreError> {
+        self.add_family(chunk, Family::Spenders, 0, before)?;
+        self.add_family(chunk, Family::Transactions, 0, before)
+    }
+
+    /// Adds the rows of a family that have come since the others were sorted, if the chunk may need any.
+    fn add_later_rows(
+        &self,
+        chunk: &mut ChunkRows,
+        family: Family,
+        sorted: &SortedRows,
+    ) -> Result<(), StoreError> {
+        if sorted.heights.contains(&chunk.height) {
+            return Ok(());
+        }
+        self.add_family(chunk, family, sorted.end, &|| Ok(()))
+    }
+
+    /// Adds the rows from the offset `first_row` on to a chunk, until that is too large.
+    fn add_family(
+        &self,
+        chunk: &mut ChunkRows,
+        family: Family,
+        first_row: u64,
+        before_read: BeforeRead<'_>,
+    ) -> Result<(), StoreError> {
+        let mut entries = self.entries_of_ids(family, &chunk.ids);
+        while !chunk.is_too_large()
+            && let Some(entry) = entries.next().transpose()?
+        {
+            if entry.place().height > chunk.height || entry.row < first_row {
+                continue;
+            }
+            before_read()?;
+            match (family, self.with_lookup(|lookup| lookup.row(family, entry.key, entry.row))?) {
+                (Family::Transactions, Row::Transaction(row)) if chunk.ids.contains(&row.id) => {
+                    chunk.add_transaction(entry.place(), &row);
+                }
+                (Family::Spenders, row) => {
+                    let ids = &chunk.ids;
+                    chunk
+                        .spent
+                        .extend(row.spenders().filter(|(at, _)| ids.contains(&at.transaction)));
+                }
+                // A key is only the beginning of an id, so this transaction may be outside the range.
+                _ => {}
+            }
+        }
+        Ok(())
     }
 }
 
-/// The rows of a chunk. The spent outputs must be added first, because any other output of a transaction counts as
-/// unspent.
-#[derive(Default)]
+/// An output's key is that of its transaction, followed by so many bits of its index.
+const INDEX_BITS: u32 = 16;
+
+/// The [`id_key`] in the entry of a transaction or a spender.
+fn id_key_of(family: Family, entry: &Entry) -> u64 {
+    if family == Family::Spenders { entry.key >> INDEX_BITS } else { entry.key }
+}
+
+/// The heights at which an index knows the state. One that began with a snapshot knows no earlier state until it has
+/// the rows of all blocks before it.
+fn snapshot_heights(progress: &Progress) -> RangeInclusive<Height> {
+    let lacks_history = progress.unlisted_after(Height(0)).is_some();
+    let oldest = if lacks_history { progress.snapshot } else { Height(0) };
+    oldest..=progress.height
+}
+
+/// The rows of a chunk. A transaction must be added after the spenders of its outputs, because any other output counts
+/// as unspent.
 struct ChunkRows {
+    height: Height,
+    range: IdRange,
+    /// The ids of `range`.
+    ids: RangeInclusive<TransactionId>,
+    bytes_max: usize,
     spent: BTreeMap<OutputReference, TransactionId>,
     committed: BTreeMap<TransactionId, CommitStatus>,
     /// The unspent outputs, each encoded as one of the [`steps`] of a chunk.
@@ -91,7 +177,21 @@ struct ChunkRows {
 }
 
 impl ChunkRows {
-    fn add_transaction(&mut self, status: CommitStatus, row: &TransactionRow) {
+    fn new(height: Height, range: IdRange, bytes_max: usize) -> Self {
+        Self {
+            height,
+            range,
+            ids: range.ids(),
+            bytes_max,
+            spent: BTreeMap::new(),
+            committed: BTreeMap::new(),
+            steps: BTreeMap::new(),
+            step_bytes: 0,
+        }
+    }
+
+    fn add_transaction(&mut self, place: Place, row: &TransactionRow) {
+        let status = CommitStatus { place, creates_asset: row.id == row.asset };
         self.committed.insert(row.id, status);
         for (at, output) in row.outputs() {
             // A transaction that came with a snapshot may have two rows, so `steps` may have the output already. It
@@ -116,7 +216,15 @@ impl ChunkRows {
             + self.step_bytes
     }
 
-    fn encode(self) -> Vec<u8> {
+    fn is_too_large(&self) -> bool {
+        self.bytes() > self.bytes_max
+    }
+
+    /// `None` if it is too large.
+    fn encode(self) -> Option<Vec<u8>> {
+        if self.is_too_large() {
+            return None;
+        }
         let counted_bytes = self.bytes();
         let past = PastRows {
             committed: Vec::from_iter(self.committed),
@@ -124,6 +232,6 @@ impl ChunkRows {
         };
         let encoded = chunk::encode(&past, self.steps.values().map(Vec::as_slice));
         assert_eq!(encoded.len(), counted_bytes, "the limit was compared with the real length");
-        encoded
+        Some(encoded)
     }
 }

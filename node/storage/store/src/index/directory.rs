@@ -3,7 +3,7 @@
 //!
 //! | suffix | holds |
 //! |---|---|
-//! | `-partial` | a [draft](super::draft): an index built from a state, which a start takes if it is complete |
+//! | `-partial` | a [draft](super::draft): an index built from a state, which a start takes if it is complete, and keeps if a join can continue it |
 //! | `-new` | an index that is being rebuilt from the blocks, which a start removes |
 //! | `-unusable` | the last unusable index, until it is replaced |
 //! | `-removed` | an index whose files are being removed |
@@ -16,7 +16,7 @@ use std::{
 use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::ids::Height;
 
-use super::{Index, Manifest, Progress};
+use super::{Index, Manifest, Progress, draft::is_unfinished_snapshot};
 use crate::{
     BackupBlocks, StoreError,
     files::{corrupt, exists, io_error, remove_if_there, remove_tree, sync_directory},
@@ -178,8 +178,9 @@ impl IndexDirectory {
         self.resolve_drafts(Height(u64::MAX))
     }
 
-    /// After a crash, takes a draft that is complete and not above `tip`, and removes any other. The store in TiKV
-    /// finishes a draft before it moves its tip, so a draft above the tip is of a snapshot that was not installed.
+    /// After a crash, takes a draft that is complete and not above `tip`, keeps one that has a part of a snapshot,
+    /// and removes any other. The store in TiKV finishes a draft before it moves its tip, so a complete draft above the
+    /// tip is of a snapshot that was not installed.
     pub(crate) fn resolve_drafts(&self, tip: Height) -> Result<(), StoreError> {
         // Ignore errors: leftovers only waste space.
         let _ = remove_tree(&self.removed());
@@ -190,6 +191,7 @@ impl IndexDirectory {
             Ok(manifest) if (Height(1)..=tip).contains(&manifest.progress.height) => {
                 self.take(&draft)
             }
+            Ok(manifest) if is_unfinished_snapshot(&manifest.progress) => Ok(()),
             Ok(_) | Err(StoreError::Corrupt { .. }) => draft.remove(),
             Err(error) => Err(error),
         }

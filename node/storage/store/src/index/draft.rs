@@ -1,19 +1,27 @@
 //! Builds an index from the state at a height instead of from blocks, beside the one in use. A draft is complete once
 //! its manifest names a block, and from then on [`IndexDirectory::resolve_drafts`] takes it after a crash.
+//!
+//! Until then its height is 0. For a snapshot, the rest of its [`Progress`] has the snapshot's block and the hash of the
+//! rows so far, and each flush saves that together with the rows. So an installation can continue after a crash, behind
+//! the greatest id of the draft. The certified hash then proves the rows from before the crash too.
 
-use cairn_base::files::check_room;
+use std::mem;
+
+use cairn_base::{files::check_room, pace::Pace};
 use cairn_ledger::{
     block::Block,
     cores::Cores,
     ids::{Hash, Height, OutputReference},
     limits::TRANSACTION_BYTES_MAX,
     rules::OutputRow,
-    state::StateHash,
+    state::{RowSum, StateHash},
 };
 
-use super::{EncodedRows, Index, IndexDirectory, Limits, Progress, memtable::UNKNOWN_ASSET};
+use super::{
+    EncodedRows, Index, IndexDirectory, Limits, Progress, entry::Family, memtable::UNKNOWN_ASSET,
+};
 use crate::{
-    BlockTree, Rows, SnapshotPart, StoreError,
+    BlockTree, IdRange, Rows, SnapshotPart, StoreError, UnfinishedSnapshot,
     chunk::{ChunkReader, CommitStatus, PastRows, refused, steps},
     files::{BUILD_RESERVE_BYTES, io_error},
     pool::AllCores,
@@ -23,17 +31,13 @@ use crate::{
 pub(crate) struct DraftIndex {
     index: Index,
     limits: Limits,
-    /// The hash of the unspent outputs so far.
-    pub(super) outputs: StateHash,
+    /// The hash of the rows so far. For a snapshot it has the past, if the tree of blocks reaches that far.
+    pub(super) state: StateHash,
 }
 
 impl DraftIndex {
     pub(super) fn create(directory: &IndexDirectory, limits: Limits) -> Result<Self, StoreError> {
-        Ok(Self {
-            index: Index::create(&directory.draft())?,
-            limits,
-            outputs: StateHash::default(),
-        })
+        Ok(Self { index: Index::create(&directory.draft())?, limits, state: StateHash::default() })
     }
 
     /// Builds a draft from the snapshot after the block `last`, and returns it with the hash of its state, which must
@@ -41,7 +45,7 @@ impl DraftIndex {
     ///
     /// # Errors
     /// [`StoreError::Foreign`], also for an error of the disk: to the caller of [`crate::Snapshots::install`] it means
-    /// that the store is as before. The draft is removed, if the disk allows it.
+    /// that the store is as before. The draft is removed, unless the parts have only ended early.
     pub(super) fn from_snapshot(
         directory: &IndexDirectory,
         limits: Limits,
@@ -50,44 +54,125 @@ impl DraftIndex {
         tree: &BlockTree,
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(Self, StateHash), StoreError> {
-        let built = Self::create(directory, limits).and_then(|mut draft| {
-            let reader = draft.add_parts(last.header.height, parts)?;
-            let state =
-                reader.finish(draft.outputs.clone(), tree, last.header.height, state_root)?;
+        let mut parts = parts.peekable();
+        let begun = match parts.next_if_eq(&SnapshotPart::Kept) {
+            Some(_) => Self::resume(directory, limits, last),
+            None => Self::begin(directory, limits, last, tree),
+        };
+        let built = begun.and_then(|(mut draft, mut reader)| {
+            draft.add_parts(last.header.height, &mut reader, &mut parts)?;
+            if !reader.is_complete() {
+                return draft.index.flush().map(|_| None);
+            }
+            let state = draft.certified_state(state_root)?;
             draft.add_last_block(last, &state)?;
-            Ok((draft, state))
+            Ok(Some((draft, state)))
         });
-        built.map_err(|error| {
-            // Ignore errors: a leftover draft only wastes space.
-            let _ = directory.draft().remove();
-            refused(error)
-        })
+        let built = built.inspect_err(|_| Self::discard(directory)).map_err(refused)?;
+        built.ok_or_else(|| refused("it is not complete"))
     }
 
-    /// Adds all [chunks](crate::chunk) of the snapshot at a height. Returns the reader that has summed their rows.
+    /// See [`crate::Snapshots::unfinished`].
+    pub(super) fn unfinished(directory: &IndexDirectory) -> Option<UnfinishedSnapshot> {
+        let index = Index::read(&directory.draft()).ok()?;
+        let progress = Some(index.progress(Progress::clone)).filter(is_unfinished_snapshot)?;
+        let missing = IdRange::all_after(&index.last_id().ok()??);
+        Some(UnfinishedSnapshot { height: progress.snapshot, block: progress.block, missing })
+    }
+
+    pub(super) fn discard(directory: &IndexDirectory) {
+        // Ignore errors: a leftover draft only wastes space.
+        let _ = directory.draft().remove();
+    }
+
+    /// Makes an empty draft for the snapshot after a block.
+    fn begin(
+        directory: &IndexDirectory,
+        limits: Limits,
+        last: &Block,
+        tree: &BlockTree,
+    ) -> Result<(Self, ChunkReader), StoreError> {
+        let mut draft = Self::create(directory, limits)?;
+        // For protocol 4 the caller has put `last` into the tree. Earlier protocols need no past.
+        if let Ok(blocks) = tree.frontier(last.header.height) {
+            draft.state = StateHash::default().with_past(RowSum::default(), blocks);
+        }
+        draft.index.update(|progress| {
+            progress.snapshot = last.header.height;
+            progress.block = last.header.id();
+        });
+        Ok((draft, ChunkReader::default()))
+    }
+
+    /// Opens the draft of an unfinished snapshot. The saved hash says nothing of later damage, so all files are checked.
+    fn resume(
+        directory: &IndexDirectory,
+        limits: Limits,
+        last: &Block,
+    ) -> Result<(Self, ChunkReader), StoreError> {
+        let index = Index::read(&directory.draft())?;
+        let progress = index.progress(Progress::clone);
+        let is_same = is_unfinished_snapshot(&progress) && progress.block == last.header.id();
+        let (true, Some(state), Some(last_id)) = (is_same, progress.state, index.last_id()?) else {
+            return Err(refused("the store has no part of it"));
+        };
+        index.check_files(&Default::default(), &Pace::at_once())?;
+        Ok((Self { index, limits, state }, ChunkReader::after(last_id)))
+    }
+
+    /// Adds [chunks](crate::chunk) of the snapshot at a height.
     fn add_parts(
         &mut self,
         height: Height,
+        reader: &mut ChunkReader,
         parts: &mut dyn Iterator<Item = SnapshotPart>,
-    ) -> Result<ChunkReader, StoreError> {
-        let mut reader = ChunkReader::default();
+    ) -> Result<(), StoreError> {
         for part in parts {
-            let SnapshotPart::Chunk(bytes) = part else {
-                reader.end_partition()?;
-                continue;
-            };
-            let path = &self.index.directory.path;
-            check_room(path, BUILD_RESERVE_BYTES).map_err(io_error("making", path))?;
-            let chunk = reader.read(&bytes).map_err(refused)?;
-            let unspent = steps::take_created(chunk.steps).map_err(refused)?;
-            self.add_state(height, &chunk.past, &unspent)?;
+            match part {
+                SnapshotPart::Chunk(bytes) => self.add_chunk(height, reader, &bytes)?,
+                SnapshotPart::EndOfPartition => reader.end_partition()?,
+                SnapshotPart::Kept => return Err(refused("its parts are out of order")),
+            }
         }
-        Ok(reader)
+        Ok(())
+    }
+
+    fn add_chunk(
+        &mut self,
+        height: Height,
+        reader: &mut ChunkReader,
+        bytes: &[u8],
+    ) -> Result<(), StoreError> {
+        let path = &self.index.directory.path;
+        check_room(path, BUILD_RESERVE_BYTES).map_err(io_error("making", path))?;
+        let chunk = reader.read(bytes).map_err(refused)?;
+        let unspent = steps::take_created(chunk.steps).map_err(refused)?;
+        let rows = self.hash_and_encode(height, &chunk.past, &unspent)?;
+        let past = mem::take(&mut reader.rows);
+        self.state.add_past_rows(|_| past);
+        // Only `add` flushes, so the hash is saved with exactly its rows.
+        self.index.update(|progress| progress.state = Some(self.state.clone()));
+        self.add(rows)
+    }
+
+    /// The hash of the whole snapshot, which must have the certified root. The protocol is not known here. Before
+    /// protocol 4 the root is that of the unspent outputs alone, and the other rows are proven only by the validators
+    /// that have sent or confirmed each chunk.
+    fn certified_state(&self, state_root: Hash) -> Result<StateHash, StoreError> {
+        // A hash caches a digest of its sums, which only decoding computes anew without adding a block.
+        let with_past = StateHash::from_bytes(&self.state.to_bytes());
+        let mut states = [self.state.without_past()].into_iter().chain(with_past);
+        states.find(|state| state.root() == state_root).ok_or_else(|| {
+            refused("its rows do not have the hash that the validators have certified")
+        })
     }
 
     /// Adds the block of the snapshot. The manifest names it only after [`DraftIndex::finish`].
     fn add_last_block(&self, last: &Block, state: &StateHash) -> Result<(), StoreError> {
-        self.add(EncodedRows::encode(&Rows::from_block(last).map_err(refused)?))?;
+        // A draft that has come this far before a crash has the block already.
+        if self.index.count(Family::Blocks) == 0 {
+            self.add(EncodedRows::encode(&Rows::from_block(last).map_err(refused)?))?;
+        }
         // The rows are flushed here, where an error such as a full disk leaves the store as before. The store has begun
         // to change when it calls `finish`. The progress is set only after this flush, because a flush that saves it
         // makes the draft complete.
@@ -95,10 +180,8 @@ impl DraftIndex {
         let height = last.header.height;
         self.index.update(|progress| {
             progress.height = height;
-            progress.block = last.header.id();
             progress.header = Some(last.header.clone());
             progress.state = Some(state.clone());
-            progress.snapshot = height;
             progress.unread = Progress::unread_before(height);
         });
         Ok(())
@@ -111,6 +194,17 @@ impl DraftIndex {
         rows: &PastRows,
         unspent: &[(OutputReference, OutputRow)],
     ) -> Result<(), StoreError> {
+        let encoded = self.hash_and_encode(height, rows, unspent)?;
+        self.add(encoded)
+    }
+
+    /// Adds unspent outputs to the hash, and encodes them with the other rows of their range.
+    fn hash_and_encode(
+        &mut self,
+        height: Height,
+        rows: &PastRows,
+        unspent: &[(OutputReference, OutputRow)],
+    ) -> Result<EncodedRows, StoreError> {
         let hash_of = |_, share: &[(OutputReference, OutputRow)]| {
             let mut hash = StateHash::default();
             for (at, row) in share {
@@ -119,12 +213,10 @@ impl DraftIndex {
             hash
         };
         for hash in AllCores.map(unspent, hash_of) {
-            self.outputs.merge(&hash);
+            self.state.merge(&hash);
         }
-        match encode_state(height, rows, unspent) {
-            Some(encoded) => self.add(encoded),
-            None => Err(refused("its outputs are not those of its transactions")),
-        }
+        encode_state(height, rows, unspent)
+            .ok_or_else(|| refused("its outputs are not those of its transactions"))
     }
 
     pub(super) fn add(&self, rows: EncodedRows) -> Result<(), StoreError> {
@@ -141,6 +233,11 @@ impl DraftIndex {
     pub(crate) fn finish(self) -> Result<(), StoreError> {
         self.index.flush().map(drop)
     }
+}
+
+/// Whether a draft with this progress has a part of a snapshot. Earlier versions save no hash in an incomplete draft.
+pub(super) fn is_unfinished_snapshot(progress: &Progress) -> bool {
+    progress.height == Height(0) && progress.snapshot > Height(0) && progress.state.is_some()
 }
 
 /// Encodes the rows of a state; `None` unless reads would find exactly these unspent outputs.

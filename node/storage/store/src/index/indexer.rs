@@ -23,7 +23,7 @@ use parking_lot::RwLock;
 use tokio::sync::watch;
 
 pub(crate) use self::reading::read_from_index;
-use super::{CheckedTo, DraftIndex, EncodedRows, Index, IndexDirectory};
+use super::{CheckedTo, DraftIndex, EncodedRows, Index, IndexDirectory, chunks::Sorter};
 use crate::{
     BlockTree, DamageCounts, Findings, Problem, Rows, SnapshotPart, StoreError,
     chunk::refused,
@@ -123,6 +123,7 @@ pub(crate) struct Indexer {
     /// The durations of flushes.
     pub(crate) flush_seconds: OnceLock<Histogram>,
     findings: Findings,
+    sorter: Sorter,
 }
 
 impl std::fmt::Debug for Indexer {
@@ -140,6 +141,7 @@ impl Indexer {
     ) -> Self {
         Self {
             directory: head.index.directory.clone(),
+            sorter: Sorter::new(&head.index.directory, limits.into()),
             limits,
             tips: watch::Sender::new(head.tip.height),
             head: RwLock::new(head),
@@ -315,6 +317,16 @@ impl Indexer {
             return Err(refused(format!("block {} is here already", last.header.height)));
         }
         DraftIndex::from_snapshot(&self.directory, self.limits, last, state_root, tree, parts)
+    }
+
+    /// See [`crate::Snapshots::unfinished`].
+    pub(crate) fn unfinished(&self) -> Option<crate::UnfinishedSnapshot> {
+        DraftIndex::unfinished(&self.directory).filter(|snapshot| snapshot.height > self.height())
+    }
+
+    /// See [`crate::Snapshots::discard_unfinished`].
+    pub(crate) fn discard_unfinished(&self) {
+        DraftIndex::discard(&self.directory);
     }
 
     /// Continues with the finished draft. It does not notify the receivers of tips: the store first adds the earlier

@@ -213,6 +213,21 @@ impl TransactionRow {
         self.outputs.starting_at(index, self.asset).next()
     }
 
+    /// Writes its asset and its outputs.
+    pub(super) fn write_outputs(&self, writer: &mut Writer) {
+        writer.raw(&self.asset.0).raw(&self.outputs.0);
+    }
+
+    /// Reads the bytes of [`Self::write_outputs`] as a row without inputs. They must be undamaged.
+    pub(super) fn read_outputs(
+        id: TransactionId,
+        index: u32,
+        reader: &mut Reader<'_>,
+    ) -> Result<Self, DecodeError> {
+        let asset = TransactionId(reader.array()?);
+        Ok(Self { index, id, asset, spent: Vec::new(), outputs: Outputs(reader.rest().to_vec()) })
+    }
+
     /// Its outputs with their references.
     pub(super) fn outputs(&self) -> impl Iterator<Item = (OutputReference, Output)> {
         let references = (0..).map(|index| OutputReference { transaction: self.id, index });
@@ -379,24 +394,38 @@ pub(super) fn check(
     offsets: Range<u64>,
     has_read: &dyn Fn(u64, u64) -> bool,
 ) -> Result<(), StoreError> {
-    let mut at = offsets.start;
-    file.seek(SeekFrom::Start(at)).map_err(read_error(path, at))?;
-    let mut file = BufReader::with_capacity(256 << 10, file);
-    let mut bytes = vec![];
-    while at < offsets.end {
-        let malformed = |error: DecodeError| corrupt(path, at, error.to_string());
-        // Each row has at least four bytes, and these contain its length.
-        bytes.resize(4, 0);
-        file.read_exact(&mut bytes).map_err(read_error(path, at))?;
-        bytes.resize(Row::length(&bytes).map_err(malformed)?, 0);
-        file.read_exact(&mut bytes[4..]).map_err(read_error(path, at))?;
-        Row::read(&mut Reader::new("row of the index", &bytes)).map_err(malformed)?;
-        at += bytes.len() as u64;
-        if !has_read(at, bytes.len() as u64) {
+    file.seek(SeekFrom::Start(offsets.start)).map_err(read_error(path, offsets.start))?;
+    for row in read_all(BufReader::with_capacity(256 << 10, file), path, offsets) {
+        let (Range { start, end }, _) = row?;
+        if !has_read(end, end - start) {
             break;
         }
     }
     Ok(())
+}
+
+/// The rows in a part of a file, each with its offsets. `source` is at the beginning of that part. The caller must stop
+/// at an error.
+pub(super) fn read_all(
+    mut source: impl Read,
+    path: &Path,
+    mut offsets: Range<u64>,
+) -> impl Iterator<Item = Result<(Range<u64>, Row), StoreError>> {
+    let mut bytes = vec![];
+    let mut read = move |at: u64| -> Result<(Range<u64>, Row), StoreError> {
+        let malformed = |error: DecodeError| corrupt(path, at, error.to_string());
+        // Each row has at least four bytes, and these contain its length.
+        bytes.resize(4, 0);
+        source.read_exact(&mut bytes).map_err(read_error(path, at))?;
+        bytes.resize(Row::length(&bytes).map_err(malformed)?, 0);
+        source.read_exact(&mut bytes[4..]).map_err(read_error(path, at))?;
+        let row = Row::read(&mut Reader::new("row of the index", &bytes)).map_err(malformed)?;
+        Ok((at..at + bytes.len() as u64, row))
+    };
+    std::iter::from_fn(move || {
+        let row = (!offsets.is_empty()).then(|| read(offsets.start))?;
+        Some(row.inspect(|(read, _)| offsets.start = read.end))
+    })
 }
 
 #[cfg(test)]

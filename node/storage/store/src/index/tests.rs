@@ -1,5 +1,6 @@
 //! The index against maps in memory. The contract tests of both stores check it with real blocks.
 
+mod chunks;
 pub(super) mod disk;
 mod large;
 mod unspent;

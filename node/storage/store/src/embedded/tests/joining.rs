@@ -235,12 +235,152 @@ fn a_wrong_snapshot_is_refused_and_changes_nothing() {
         let refused = store.install_all(last, root, partitions.into_iter());
         assert!(matches!(refused, Err(StoreError::Foreign(_))), "{why}: {refused:?}");
         assert_eq!((store.tip().height, store.incomplete_because()), (Height(1), None), "{why}");
-        assert!(!scratch.0.join("index-partial").exists(), "{why}");
+        assert_eq!(scratch.0.join("index-partial").exists(), why == "an early end", "{why}");
     }
     store.install_all(last, root, right.iter().cloned()).unwrap();
     assert!(store.install_all(last, root, right.into_iter()).is_err(), "the same height again");
     assert_eq!(store.first_absent(), Some(Height(2)));
     complete(&store, &scenario);
+}
+
+/// A chain whose snapshot takes many flushes.
+struct Source {
+    federation: Federation,
+    store: Embedded,
+    last: Arc<Block>,
+    next: Arc<Block>,
+    _scratch: Scratch,
+}
+
+impl Source {
+    fn new(federation: Federation) -> Self {
+        let scratch = Scratch::in_memory();
+        let store = open(&scratch.0, &federation).unwrap();
+        let alice = key(1);
+        let owner = [alice.public()];
+        let assets =
+            Vec::from_iter((0..30).map(|n| create(&alice, &n.to_string(), &[(&owner, 1)])));
+        let spend = |at: usize| {
+            transfer(assets[at].id, &[(&alice, assets[at].output(0))], &[(&owner, 1)]).bytes
+        };
+        let created = Vec::from_iter(assets.iter().map(|asset| Arc::clone(&asset.bytes)));
+        federation.commit(&store, &created);
+        let last = federation.commit(&store, &Vec::from_iter((0..15).map(spend)));
+        let next = federation.commit(&store, &Vec::from_iter((10..20).map(spend)));
+        Self { federation, store, last, next, _scratch: scratch }
+    }
+
+    fn open(&self, scratch: &Scratch) -> Arc<Embedded> {
+        let store = open_fetching(&scratch.0, &self.federation).unwrap();
+        store.block_tree().copy_from(&self.store).unwrap();
+        store
+    }
+
+    fn first_id(&self) -> cairn_ledger::ids::TransactionId {
+        self.store.rows(Height(1)).unwrap().committed.iter().map(|row| row.id).min().unwrap()
+    }
+
+    fn parts(&self) -> Vec<SnapshotPart> {
+        crate::snapshot_parts(&self.store, Height(2)).map(Result::unwrap).collect()
+    }
+
+    fn install(
+        &self,
+        store: &Embedded,
+        mut parts: impl Iterator<Item = SnapshotPart>,
+    ) -> Result<(), StoreError> {
+        store.install(&self.last, self.next.header.state_root, &mut parts)
+    }
+
+    /// The parts that continue an unfinished snapshot.
+    fn rest(&self, store: &Embedded) -> Vec<SnapshotPart> {
+        let unfinished = store.unfinished().unwrap();
+        assert_eq!((unfinished.height, unfinished.block), (Height(2), self.last.header.id()));
+        let ranges = unfinished.missing.into_iter().rev().collect();
+        let parts = crate::snapshot::read_ranges(&self.store, Height(2), ranges);
+        [SnapshotPart::Kept].into_iter().chain(parts.map(Result::unwrap)).collect()
+    }
+
+    fn check(&self, store: Arc<Embedded>) {
+        assert_eq!(store.unfinished(), None);
+        assert!(snapshot_of(&store, 2) == snapshot_of(&self.store, 2));
+        let store = RetryingStore::new(store);
+        assert_eq!(self.federation.commit(&store, &self.next.body), self.next);
+    }
+}
+
+#[test]
+fn an_installation_continues_after_a_kill_at_any_part() {
+    for federation in [Federation::new(4), Federation::newest(4)] {
+        let source = Source::new(federation);
+        let scratch = Scratch::in_memory();
+        let store = source.open(&scratch);
+        let mut killed = Vec::new();
+        let mut manifest = None;
+        // The files change only with a flush.
+        let mut kill = || {
+            let saved = fs::read(scratch.0.join("index-partial/manifest")).ok();
+            if std::mem::replace(&mut manifest, saved) != manifest {
+                killed.push(Scratch::copy_of(&scratch.0));
+            }
+        };
+        source.install(&store, source.parts().into_iter().inspect(|_| kill())).unwrap();
+        let mut rests = Vec::new();
+        for scratch in &killed {
+            let store = source.open(scratch);
+            assert_eq!(store.tip().height, Height(0));
+            assert_eq!(store.locate(&source.first_id()).unwrap(), None);
+            let rest = store.unfinished().map_or_else(|| source.parts(), |_| source.rest(&store));
+            rests.push(rest.len());
+            // It is interrupted a second time.
+            assert!(source.install(&store, rest[..rest.len() - 1].iter().cloned()).is_err());
+            drop(store);
+            let store = source.open(scratch);
+            source.install(&store, source.rest(&store).into_iter()).unwrap();
+            source.check(store);
+        }
+        assert!(rests.len() > 3 && rests.is_sorted_by(|more, fewer| more > fewer), "{rests:?}");
+    }
+}
+
+#[test]
+fn an_unfinished_snapshot_that_is_forged_damaged_or_of_another_block_is_dropped() {
+    let source = Source::new(Federation::newest(4));
+    let right = source.parts();
+    let is_used = |part: &SnapshotPart| matches!(part, SnapshotPart::Chunk(it) if it.len() > 150);
+    let used = right.iter().position(is_used).unwrap();
+    for case in ["a lie", "rows", "a run", "manifest", "another block", "discarded"] {
+        let mut half = right[..256].to_vec();
+        if let ("a lie", SnapshotPart::Chunk(chunk)) = (case, &mut half[used]) {
+            let mut forged = chunk.to_vec();
+            *forged.last_mut().unwrap() ^= 1;
+            *chunk = forged.into();
+        }
+        let scratch = Scratch::in_memory();
+        let store = source.open(&scratch);
+        assert!(source.install(&store, half.into_iter()).is_err());
+        let rest = source.rest(&store);
+        drop(store);
+        let draft = scratch.0.join("index-partial");
+        let is_hit = |path: &PathBuf| {
+            path.ends_with(case) || case == "a run" && path.extension() == Some("run".as_ref())
+        };
+        if let Some(path) = files_below(&draft).into_iter().find(is_hit) {
+            let mut bytes = fs::read(&path).unwrap();
+            bytes[20] ^= 1;
+            fs::write(path, bytes).unwrap();
+        }
+        let store = source.open(&scratch);
+        if case == "discarded" {
+            store.discard_unfinished();
+        }
+        let last = if case == "another block" { &source.next } else { &source.last };
+        let refused = store.install(last, source.next.header.state_root, &mut rest.into_iter());
+        assert!(matches!(refused, Err(StoreError::Foreign(_))), "{case}: {refused:?}");
+        assert!(!draft.exists() && store.tip().height == Height(0), "{case}");
+        source.install(&store, right.iter().cloned()).unwrap();
+        source.check(store);
+    }
 }
 
 /// A crash during the installation leaves the same files.

@@ -139,7 +139,7 @@ impl<'a> EmbeddedTree<'a> {
                 other => other,
             })?;
         }
-        if draft.outputs.root() != saved.state.without_past().root() {
+        if draft.state.root() != saved.state.without_past().root() {
             return Err(self
                 .tree
                 .malformed(&"its outputs do not have the hash that is saved with them"));

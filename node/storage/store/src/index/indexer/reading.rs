@@ -153,7 +153,7 @@ impl Indexer {
     /// Reads from the index. If that meets damage, the index is rebuilt.
     pub(crate) fn read<T>(
         &self,
-        read: impl FnOnce(&Index) -> Result<T, StoreError>,
+        read: impl FnOnce(&Arc<Index>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         let index = self.complete_index()?;
         let error = match read(&index) {
@@ -283,7 +283,13 @@ impl Indexer {
         height: Height,
         range: IdRange,
     ) -> Result<Option<Vec<u8>>, StoreError> {
-        self.read(|index| index.chunk(height, range, self.limits.chunk_bytes))
+        self.read(|index| self.sorter.chunk(index, height, range, self.limits.chunk_bytes))
+    }
+
+    /// See [`crate::Snapshots::wait_for_chunk`].
+    pub(crate) fn wait_for_chunk(&self, height: Height, range: IdRange) {
+        let is_pending = |index| self.sorter.wait_if_pending(&index, height, range);
+        while self.check_running().is_ok() && self.complete_index().is_ok_and(is_pending) {}
     }
 
     /// See [`crate::StoreReader::incomplete_because`].

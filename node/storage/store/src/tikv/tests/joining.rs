@@ -1,7 +1,10 @@
 //! Snapshots from and for the store in TiKV, and the history that follows them.
 
 use super::*;
-use crate::{DamagedBlocks, derive_changes, embedded::Embedded, snapshot_parts};
+use crate::{
+    DamagedBlocks, UnfinishedSnapshot, derive_changes, embedded::Embedded, snapshot::read_ranges,
+    snapshot_parts,
+};
 
 fn parts_of(store: &dyn Snapshots, height: u64) -> Vec<SnapshotPart> {
     snapshot_parts(store, Height(height)).map(Result::unwrap).collect()
@@ -29,6 +32,15 @@ impl Source {
         let ids: Vec<_> = blocks[..3].iter().map(|it| it.header.id()).collect();
         store.block_tree().append(Default::default(), &ids)?;
         store.install(&blocks[2], blocks[3].header.state_root, &mut parts.iter().cloned())
+    }
+
+    fn resume(&self, store: &TikvStore, unfinished: &UnfinishedSnapshot) -> Result<(), StoreError> {
+        let scratch = Scratch::absent();
+        let peer = open(&MemoryKeys::new(), &scratch.0, &self.0.federation.genesis).unwrap();
+        self.install(&peer, &self.1).unwrap();
+        let ranges = unfinished.missing.iter().rev().copied().collect();
+        let rest = read_ranges(&peer, unfinished.height, ranges).map(Result::unwrap);
+        self.install(store, &Vec::from_iter([SnapshotPart::Kept].into_iter().chain(rest)))
     }
 
     fn complete(&self, store: &TikvStore) {
@@ -135,7 +147,7 @@ fn a_wrong_snapshot_changes_nothing_and_a_right_one_keeps_the_own_blocks() {
         .enumerate()
         .filter_map(|(at, it)| match it {
             SnapshotPart::Chunk(chunk) => Some((at, chunk)),
-            SnapshotPart::EndOfPartition => None,
+            SnapshotPart::EndOfPartition | SnapshotPart::Kept => None,
         })
         .max_by_key(|it| it.1.len())
         .unwrap();
@@ -159,6 +171,7 @@ fn a_wrong_snapshot_changes_nothing_and_a_right_one_keeps_the_own_blocks() {
 fn a_snapshot_is_installed_or_not_after_a_crash_at_any_step() {
     let source = Source::new();
     let mut heights = Vec::new();
+    let mut resumed = 0;
     for steps in 0.. {
         let keys = MemoryKeys::new();
         let open = source.opener(&keys);
@@ -173,11 +186,31 @@ fn a_snapshot_is_installed_or_not_after_a_crash_at_any_step() {
         keys.restore();
         let store = open();
         heights.push(store.tip().height.0);
+        // Every other time, the store executes the blocks instead.
+        if let Some(unfinished) = store.unfinished().filter(|_| steps % 2 == 0) {
+            source.resume(&store, &unfinished).unwrap();
+            resumed += 1;
+        }
         source.complete(&store);
         source.0.check(&store);
     }
     heights.dedup();
     assert_eq!(heights, [0, 3]);
+    assert!(resumed > 0);
+}
+
+#[test]
+fn an_unfinished_snapshot_is_continued_after_a_restart() {
+    let source = Source::new();
+    let keys = MemoryKeys::new();
+    let open = source.opener(&keys);
+    assert!(source.install(&open(), &source.1[..400]).is_err());
+    let store = open();
+    let unfinished = store.unfinished().unwrap();
+    assert!(store.tip().height == Height(0) && unfinished.missing.len() < 200);
+    source.resume(&store, &unfinished).unwrap();
+    source.complete(&store);
+    source.0.check(&store);
 }
 
 #[test]
