@@ -1,12 +1,17 @@
 //! Validators join from a snapshot while clients write: a new one, and one that lost its volume after
-//! the validators had changed.
+//! the validators had changed. An interrupted download is continued.
 
-use std::fs;
+use std::{fs, path::Path, sync::Arc};
 
+use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_node::keys;
+use cairn_store::{
+    DamagedBlocks, SMALL_INDEX, SnapshotPart, Snapshots, Store, StoreReader, embedded::Embedded,
+    snapshot_parts,
+};
 
 use super::{
-    client::{Client, Load, asset_and_transfer},
+    client::{Client, Load, asset_and_transfer, id_of},
     federation::{Federation, Node, until},
     members::{votes, want_protocol},
     observer_admissions, terms,
@@ -81,5 +86,66 @@ fn validators_join_from_a_snapshot_and_get_the_history_afterwards() {
     federation.nodes[4].kill();
     federation.start_all();
     federation.agrees_on(&acknowledged);
+    federation.nothing_alarming();
+}
+
+/// Leaves half of a peer's snapshot in a data directory, as a validator does that is killed while it joins.
+fn leave_half(peer: &Embedded, genesis: &Genesis, data: &Path, is_forged: bool) {
+    let store = Embedded::open(data, Arc::new(genesis.clone()), DamagedBlocks::Refuse).unwrap();
+    store.block_tree().copy_from(peer).unwrap();
+    let block = |height| peer.block(Height(height)).unwrap().unwrap();
+    let forge = |part| match part {
+        // The chunk ends with the owner of an output.
+        SnapshotPart::Chunk(chunk) if is_forged && chunk.len() > 200 => {
+            SnapshotPart::Chunk([&chunk[..chunk.len() - 4], b"liar"].concat().into())
+        }
+        part => part,
+    };
+    let mut half = snapshot_parts(peer, Height(2)).map(Result::unwrap).map(forge).take(256);
+    store.install(&block(2), block(3).header.state_root, &mut half).unwrap_err();
+    assert!(store.unfinished().is_some());
+    store.stop();
+}
+
+#[test]
+fn a_restarted_validator_continues_its_download_unless_that_was_forged() {
+    let mut federation = Federation::found_new("resuming", 4, 4);
+    for node in &federation.nodes {
+        node.edit_config(|text| text.replace("[listen]", "join.min_outputs = 20\n[listen]"));
+    }
+    let Federation { nodes, genesis, .. } = &mut federation;
+    let [first, second, third, joiner] = &mut nodes[..] else { unreachable!() };
+    // With so small an index, they sort their rows for a snapshot.
+    for peer in [&mut *first, second, third] {
+        peer.start_by(peer.command().env(SMALL_INDEX, "1"));
+    }
+    first.serves();
+    let client = Client::new();
+    let transactions = Vec::from_iter((0..300).flat_map(asset_and_transfer));
+    for batch in transactions.chunks(200) {
+        let last = id_of(&batch[199]);
+        until("the batch is committed", || {
+            client.commit_many(first.api, batch);
+            first.has(&last).then_some(())
+        });
+    }
+    first.stop();
+    let peer = Embedded::open(&first.data(), Arc::new(genesis.clone()), DamagedBlocks::Refuse);
+    let peer = peer.unwrap();
+    for is_forged in [false, true] {
+        leave_half(&peer, genesis, &joiner.data(), is_forged);
+        let logged = joiner.logged().len();
+        joiner.start_and_serve();
+        let log = until("it has joined", || {
+            Some(joiner.logged().split_off(logged)).filter(|log| log.contains("joined from"))
+        });
+        assert!(log.contains("continues an unfinished snapshot"), "{log}");
+        assert_eq!(log.contains("fetches a snapshot"), is_forged, "{log}");
+        until("it has the history", || joiner.has(&id_of(&transactions[0])).then_some(()));
+        joiner.kill();
+        fs::remove_dir_all(joiner.data()).unwrap();
+    }
+    peer.stop();
+    assert!(federation.nodes[1].logged().contains("the rows for a snapshot are sorted"));
     federation.nothing_alarming();
 }

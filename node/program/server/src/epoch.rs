@@ -268,6 +268,8 @@ impl EpochOpener {
             .extend(backup_check.map(|check| check.start(chain.handle(), self.status.subscribe())));
         let wants_snapshot = Arc::default();
         tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
+        let discard = join::discard_when_overtaken(Arc::clone(&node.store));
+        tasks.push(tokio::spawn(discard).abort_handle());
         let mesh = Arc::clone(&epoch.mesh);
         let pruning = crate::pruning::run(
             Arc::clone(&self.node),

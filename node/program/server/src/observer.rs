@@ -27,7 +27,11 @@ use crate::{
     block_tree,
     certified::ValidatorConnections,
     config::{Config, ObserverConfig},
-    epoch::{Node, join::SnapshotFetch, require_protocol},
+    epoch::{
+        Node,
+        join::{SnapshotFetch, discard_when_overtaken},
+        require_protocol,
+    },
     failures::fatal_failure,
     past::Past,
     recovery::{
@@ -96,6 +100,7 @@ impl RunningObserver {
         let upstream = || Arc::clone(&self.freshness.upstream);
         self.vital.spawn(follow(node(), upstream(), Arc::clone(&self.store) as _));
         self.vital.spawn(check_branches(node(), upstream()));
+        self.vital.spawn(discard_when_overtaken(Arc::clone(&self.node.store)));
         self.pruning.spawn(crate::pruning::run(
             node(),
             upstream(),

@@ -5,18 +5,18 @@
 //! 2. It verifies the blocks that changed the federation, and connects to the current validators.
 //! 3. It picks a recent certified block. Its `state_root` proves the state after the
 //!    block before it. With a trust file, changes and block must pass through its checkpoint.
-//! 4. It fetches that snapshot ([`sources`]) and installs it. The next epoch begins at its height, and
-//!    fetches the earlier blocks in the background.
+//! 4. It fetches that snapshot ([`sources`]), or the rest of an unfinished one, and installs it ([`download`]). The
+//!    next epoch begins at its height, and fetches the earlier blocks in the background.
 //!
 //! If a step fails, the next epoch fetches and executes all blocks.
 //!
 //! A validator or an observer also takes steps 2 to 4 when the validators have pruned its next block.
 
+mod download;
 mod sources;
 
 use std::{
     collections::BTreeMap,
-    iter,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -40,15 +40,16 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 use cairn_mesh::{AskError, Mesh, Peer, PeerEvent};
-use cairn_store::{IdRange, Snapshots, StoreError};
+use cairn_store::Snapshots;
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use tokio::{
-    sync::{mpsc, watch},
-    task::{AbortHandle, block_in_place, spawn_blocking},
+    sync::watch,
+    task::{AbortHandle, block_in_place},
     time::{Instant, sleep, sleep_until},
 };
 
-use self::sources::{ChunkQueue, QueuedRange, STEP_TIMEOUT, Sources};
+pub(crate) use self::download::discard_when_overtaken;
+use self::sources::STEP_TIMEOUT;
 use super::{
     Node, OpenedEpoch,
     mesh::{MeshOpener, Peers},
@@ -59,7 +60,6 @@ use crate::{
     recovery::fork::{self, Stopped},
     start::read_history,
     status::StatusPublisher,
-    store_failure,
 };
 
 /// A snapshot is taken if the ledger of the peers is more than so many times as large.
@@ -245,54 +245,34 @@ impl SnapshotFetch<'_> {
     }
 
     async fn fetch_snapshot(&self, validators: &mut KnownValidators) -> Result<Height, JoinError> {
+        let mut point = self.wait_for_block(validators).await?;
+        let unfinished = block_in_place(|| self.node.store.snapshots()?.unfinished());
+        if let Some(unfinished) = unfinished {
+            match self.resume(validators, unfinished).await {
+                Err(JoinError::Transient(why) | JoinError::Abandoned(why)) => {
+                    tracing::warn!(target: LOG_TARGET, why, "cannot continue an unfinished snapshot: begins anew");
+                }
+                ended => return ended,
+            }
+            point = self.wait_for_block(validators).await?;
+        }
+        self.download(validators, point).await
+    }
+
+    /// Repeats [`Self::choose_block`] for a while.
+    async fn wait_for_block(
+        &self,
+        validators: &mut KnownValidators,
+    ) -> Result<SnapshotPoint, JoinError> {
         let stopwatch = Stopwatch::start();
-        let SnapshotPoint { last, next } = loop {
+        loop {
             match self.choose_block(validators).await {
-                Ok(point) => break point,
                 Err(JoinError::Transient(_)) if stopwatch.elapsed() < STEP_TIMEOUT => {
                     sleep(RETRY_AFTER).await
                 }
-                Err(error) => return Err(error),
-            }
-        };
-        let height = last.header.height;
-        tracing::info!(target: LOG_TARGET, height = height.0, "fetches a snapshot");
-        let (sender, mut receiver) = mpsc::channel::<Vec<_>>(1);
-        let store = Arc::clone(&self.node.store);
-        let installed = spawn_blocking(move || {
-            let store = store.snapshots().expect("no other store asks for a snapshot");
-            store.install(
-                &last,
-                next.state_root,
-                &mut iter::from_fn(|| receiver.blocking_recv()).flatten(),
-            )
-        });
-        let sources = Sources::new(&*validators.source, &validators.history.epoch().set, height);
-        let mut queue: ChunkQueue =
-            (0..=u8::MAX).map(IdRange::of_partition).map(QueuedRange::unfetched).collect();
-        let mut fetched = Ok(());
-        // The receiver is gone if the installation has failed.
-        while !sender.is_closed()
-            && let Some(front) = queue.front()
-        {
-            let percent = u32::from(front.range.partition()) * 100 / 256;
-            (self.report)(&format!("has fetched {percent} % of it"));
-            match sources.advance(&mut queue).await {
-                Ok(parts) => _ = sender.send(parts).await,
-                Err(error) => {
-                    fetched = Err(JoinError::Abandoned(error.to_string()));
-                    break;
-                }
+                chosen => return chosen,
             }
         }
-        drop(sender);
-        let installed =
-            installed.await.map_err(|error| JoinError::Fatal(Failure::general(error)))?;
-        fetched?;
-        installed.map(|()| height).map_err(|error| match error {
-            StoreError::Foreign(why) => JoinError::Abandoned(why),
-            other => JoinError::Fatal(store_failure(other)),
-        })
     }
 
     /// Chooses the highest block that validators with more than a third of the power offer, and verifies it.

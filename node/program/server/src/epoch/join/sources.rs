@@ -18,7 +18,7 @@ use cairn_chain::{
 };
 use cairn_ledger::{ids::Height, validator_set::ValidatorSet};
 use cairn_mesh::{AskError, Peer};
-use cairn_store::{IdRange, SnapshotPart};
+use cairn_store::{IdRange, SnapshotPart, snapshot_not_ready};
 use futures_util::future::{join_all, try_join_all};
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
@@ -28,6 +28,10 @@ pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The pause before a chunk is requested again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// How long a chunk is awaited while validators sort their rows for it, and the pause between requests then.
+const PREPARING_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
+const PREPARING_PAUSE: Duration = Duration::from_secs(2);
 
 /// The number of chunks that are fetched at the same time.
 const CHUNKS_AT_ONCE: usize = 4;
@@ -66,6 +70,8 @@ pub(super) enum Unconfirmed {
     Unanswered(AskError),
     #[error("they have different ones")]
     Different,
+    #[error("they are still preparing it")]
+    Preparing,
 }
 
 /// The validators that have the snapshot after a block.
@@ -120,6 +126,7 @@ impl<'a> Sources<'a> {
     /// Asks as few validators as suffice; after a failure, all. `turn` spreads the work.
     async fn fetch_chunk(&self, range: IdRange, turn: usize) -> Result<Bytes, ChunkError> {
         let started = Instant::now();
+        let mut last_sign_of_work = started;
         let mut attempt = 0;
         loop {
             let mut peers = self.rank_peers(turn);
@@ -142,11 +149,17 @@ impl<'a> Sources<'a> {
                     }
                 }
             };
-            if started.elapsed() >= STEP_TIMEOUT {
+            let is_preparing = matches!(why, Unconfirmed::Preparing);
+            if is_preparing {
+                last_sign_of_work = Instant::now();
+            }
+            if last_sign_of_work.elapsed() >= STEP_TIMEOUT || started.elapsed() >= PREPARING_TIMEOUT
+            {
                 return Err(ChunkError::Unconfirmed(why));
             }
+            // The first attempt has left out validators that may be ready.
+            sleep(if is_preparing && attempt > 0 { PREPARING_PAUSE } else { RETRY_AFTER }).await;
             attempt += 1;
-            sleep(RETRY_AFTER).await;
         }
     }
 
@@ -189,12 +202,22 @@ impl<'a> Sources<'a> {
                 *self.faults.borrow_mut().entry(*peer).or_default() += 1;
             }
         }
+        // The wait must be able to end with a confirmed chunk, so one validator alone cannot cause it.
+        let willing =
+            peers.iter().zip(&hashes).filter(|(_, hash)| hash.is_ok() || is_not_ready(hash));
+        let are_preparing = hashes.iter().any(is_not_ready)
+            && is_more_than_a_third(self.set, willing.map(|(peer, _)| *peer));
         match (chunk, hashes.iter().find_map(|hash| hash.as_ref().err())) {
             (Ok(chunk), _) if hashes[0].as_ref().ok() == confirmed_hash => Ok(chunk),
+            _ if are_preparing => Err(Unconfirmed::Preparing),
             (_, Some(error)) => Err(Unconfirmed::Unanswered(error.clone())),
             (_, None) => Err(Unconfirmed::Different),
         }
     }
+}
+
+fn is_not_ready(answer: &Result<Bytes, AskError>) -> bool {
+    matches!(answer, Err(AskError::Declined { reason, .. }) if reason.is(snapshot_not_ready()))
 }
 
 #[cfg(test)]
@@ -206,8 +229,9 @@ mod tests {
 
     use super::*;
 
-    /// One letter for each peer: `c` is correct, `l` lies, `s` is silent, `-` is not connected.
-    struct Letters(&'static str, AtomicUsize);
+    /// One letter for each peer: `c` is correct, `l` lies, `s` is silent, `-` is not connected, `p` prepares for an
+    /// hour from the instant on, and `n` never ends that.
+    struct Letters(&'static str, AtomicUsize, Instant);
 
     #[async_trait::async_trait]
     impl BlockSource for Letters {
@@ -217,8 +241,12 @@ mod tests {
 
         async fn fetch(&self, to: Peer, request: Fetch) -> Result<Bytes, AskError> {
             self.1.fetch_add(1, Ordering::Relaxed);
+            let not_ready =
+                || Err(AskError::Declined { peer: to, reason: snapshot_not_ready().into() });
             let chunk = |range: IdRange| match self.0.as_bytes()[usize::from(to)] {
                 b's' => Err(AskError::Silent(to)),
+                b'p' if self.2.elapsed() < Duration::from_secs(3600) => not_ready(),
+                b'n' => not_ready(),
                 b'l' => Ok(Bytes::from("forged")),
                 _ if range == IdRange::of_partition(0) => Ok(Bytes::new()),
                 _ => Ok(format!("{range:?}").into()),
@@ -253,6 +281,10 @@ mod tests {
             (4, "lcc-",    Ok(2 * 34 + 6),     "one lies, and is not asked again"),
             (4, "csc-",    Ok(2 * 34 + 3),     "one is silent"),
             (7, "llcccs-", Ok(3 * 34 + 12),    "two tell the same lie"),
+            (4, "ppp-",    Ok(2 * 34 + 5410),  "all sort their rows first"),
+            (4, "ncc-",    Ok(2 * 34 + 3),     "one is never ready, and is not awaited"),
+            (4, "ns--",    Err("answered"),    "one alone causes no wait"),
+            (4, "nc--",    Err("preparing"),   "the wait has an end"),
             (4, "lc--",    Err("different"),   "one against one"),
             (4, "cs--",    Err("not answer"),  "no second one answers"),
             (3, "c--",     Err("too few"),     "exactly a third"),
@@ -260,7 +292,7 @@ mod tests {
         ];
         for (validators, letters, expected, why) in table {
             let federation = FederationTip::founded(&Federation::new(validators).genesis);
-            let peers = Letters(letters, AtomicUsize::new(0));
+            let peers = Letters(letters, AtomicUsize::new(0), Instant::now());
             let sources = Sources::new(&peers, federation.set(), Height(1));
             let requests_max = match expected {
                 Ok(requests) => requests,
