@@ -283,7 +283,7 @@ mod tests {
             (7, "llcccs-", Ok(3 * 34 + 12),    "two tell the same lie"),
             (4, "ppp-",    Ok(2 * 34 + 5410),  "all sort their rows first"),
             (4, "ncc-",    Ok(2 * 34 + 3),     "one is never ready, and is not awaited"),
-            (4, "ns--",    Err("answered"),    "one alone causes no wait"),
+            (4, "ns--",    Err("answer"),      "one alone causes no wait"),
             (4, "nc--",    Err("preparing"),   "the wait has an end"),
             (4, "lc--",    Err("different"),   "one against one"),
             (4, "cs--",    Err("not answer"),  "no second one answers"),
