@@ -133,6 +133,11 @@ fn an_index_that_began_with_a_snapshot_gives_the_same_chunks_from_sorted_rows() 
     for rows in &source.model.blocks {
         joined.index.add_earlier(rows.height, EncodedRows::encode(rows));
     }
+    // The lists are built from the rows of the snapshot alone, which are in the order of the ids.
+    let before = joined.row_reads();
+    unspent::advance(&joined.index);
+    assert_eq!(joined.row_reads() - before, 6 * 32);
+    source.model.check_unspent(&joined.index, height);
     // The sorted rows lack the history, and no pass may begin.
     joined.sorter.set_sweep_time(Duration::from_secs(3600));
     assert!(joined.compare(3, 600) > 0);
@@ -151,7 +156,6 @@ fn a_snapshot_takes_less_than_one_read_for_a_piece() {
     let chunks = snapshot(|range| served.chunk(12, range, CHUNK_BYTES)).concat();
     let bytes = chunks.concat().len() as u64;
     let (reads, read_bytes) = served.sorter.reads();
-    println!("{bytes} bytes in {} chunks: {reads} reads of {read_bytes} bytes", chunks.len());
     assert_eq!(served.row_reads(), 0);
     assert!(reads <= bytes / LIMITS.piece_bytes as u64, "{reads} reads for {bytes} bytes");
     assert!(read_bytes <= 7 * bytes, "{read_bytes} bytes for {bytes}");

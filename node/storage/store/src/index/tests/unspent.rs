@@ -64,7 +64,7 @@ impl Model {
 }
 
 /// Does what the thread of the index does.
-fn advance(index: &Index) {
+pub(super) fn advance(index: &Index) {
     index.advance_lists().unwrap();
     while index.unspent.has_work() && !index.lists_need_saving() {
         index.advance_lists().unwrap();

@@ -17,7 +17,7 @@ use crate::{
     index::{
         Index,
         entry::{Entry, FORWARDS, Family, ID_KEY_MAX, key_bounds},
-        row::Row,
+        row::{Output, Row},
     },
 };
 
@@ -113,10 +113,10 @@ impl Index {
         // Ids are hashes, so equal ranges of keys have about equally many transactions.
         let last = ID_KEY_MAX.min(first + ID_KEY_MAX / steps);
         let mut unscanned = (last < ID_KEY_MAX).then_some(last + 1);
-        // A set, because a transaction that came with a snapshot may have two rows, and equal entries would cancel.
         let mut unspent = BTreeSet::new();
         let mut outputs_read = 0;
         let mut previous_key = first;
+        let mut previous = None;
         for entry in self.entries(Family::Transactions, key_bounds(first..=last), FORWARDS) {
             let entry = entry?;
             // A step ends only between two keys, because the next step reads all entries of its first key.
@@ -125,14 +125,17 @@ impl Index {
                 break;
             }
             previous_key = entry.key;
-            if entry.place().height > height {
+            // A transaction that came with a snapshot may have a second row, which would cost a random read. The rows of
+            // the snapshot are in the order of this scan, and have all outputs that were unspent then.
+            let is_second_row = previous.replace(entry.sort_key()) == Some(entry.sort_key());
+            if is_second_row || entry.place().height > height {
                 continue;
             }
             let row =
                 self.with_lookup(|lookup| lookup.transaction_row(Family::Transactions, &entry))?;
             for (at, output) in row.outputs() {
                 outputs_read += 1;
-                if !self.is_spent(&at, height)? {
+                if !matches!(output, Output::Unknown) && !self.is_spent(&at, height)? {
                     unspent.extend(entries_of(entry.place(), &at, row.asset, &output));
                 }
             }
