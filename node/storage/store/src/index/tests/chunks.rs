@@ -153,10 +153,13 @@ fn an_index_that_began_with_a_snapshot_gives_the_same_chunks_from_sorted_rows() 
 #[test]
 fn a_snapshot_takes_less_than_one_read_for_a_piece() {
     let served = Served::new(0, 12, 1000, LIMITS);
+    let runs = disk::ColdDisk::with(&served.index.directory.path);
     let chunks = snapshot(|range| served.chunk(12, range, CHUNK_BYTES)).concat();
     let bytes = chunks.concat().len() as u64;
     let (reads, read_bytes) = served.sorter.reads();
     assert_eq!(served.row_reads(), 0);
+    let reads = reads + runs.reads() as u64;
+    let read_bytes = read_bytes + runs.bytes() as u64;
     assert!(reads <= bytes / LIMITS.piece_bytes as u64, "{reads} reads for {bytes} bytes");
     assert!(read_bytes <= 7 * bytes, "{read_bytes} bytes for {bytes}");
     assert!(files_below(&served.scratch.0).iter().all(|path| !path.ends_with("sorting")));
