@@ -11,7 +11,7 @@ use super::{
     names::{Meaning, meaning},
     numbers::{Decimal, with_places},
     options::{Hidden, Options, named_rows, quoted, row_list},
-    references::{rounding_doubt, rounding_warning},
+    references::{rewriting_warning, rounding_doubt},
     schema::{self, FieldType, Spellings},
     sheet::Table,
     values::{
@@ -84,7 +84,7 @@ impl Purpose {
     /// The flag that names its column.
     fn flag(self, options: &Options) -> &'static str {
         match self {
-            Self::Owner if options.reference.is_some() => "--recipient-column",
+            Self::Owner if options.is_payout() => "--recipient-column",
             Self::Owner => "--owner-column",
             Self::Amount => "--amount-column",
             Self::Reference => "--reference-column",
@@ -132,7 +132,7 @@ pub(super) fn decide(
         let needs_null = listed.as_ref().is_some_and(|it| schema::needs_null(&options.schema, it));
         let is_empty =
             !needs_null && table.grid.rows.iter().all(|row| *row.cell(at) == Cell::Empty);
-        let has_no_field = path.as_ref().map_or(options.reference.is_some(), Vec::is_empty);
+        let has_no_field = path.as_ref().map_or(options.is_payout(), Vec::is_empty);
         let is_left_out = has_no_field && purpose.is_none();
         if is_empty || is_left_out || (is_hidden && options.hidden == Some(Hidden::Skip)) {
             continue;
@@ -158,8 +158,10 @@ pub(super) fn decide(
         let flags = &without_currency(&mut table.grid.rows, at, flags, &mut whys);
         let cells = table.grid.rows.iter().map(|row| (row.number, row.cell(at)));
         let cells: Vec<_> = cells.filter(|(_, cell)| **cell != Cell::Empty).collect();
-        let is_reference = *purpose == Some(Purpose::Reference) && choice.is_none();
-        whys.extend(is_reference.then(|| rounding_doubt(&cells, &name)).flatten());
+        let is_reference = *purpose == Some(Purpose::Reference);
+        whys.extend(
+            (is_reference && choice.is_none()).then(|| rounding_doubt(&cells, &name)).flatten(),
+        );
         let may_be_money = choice.is_none() && flags.wanted != Some(FieldType::String);
         let of_money = may_be_money.then(|| currencies::advice(&cells, &name)).flatten();
         let kind = kind_with_flags(&cells, flags, hints).map_err(|doubt| {
@@ -171,7 +173,7 @@ pub(super) fn decide(
         if let (Ok(path), Ok(kind)) = (path, kind) {
             let warning = warning(kind, &cells, hints.meaning, &name).filter(|_| choice.is_none());
             let warning = of_money.map(|it| format!("the values stay text: {it}")).or(warning);
-            let warning = is_reference.then(|| rounding_warning(&cells)).flatten().or(warning);
+            let warning = is_reference.then(|| rewriting_warning(&cells)).flatten().or(warning);
             columns.push(Column {
                 at,
                 name,
@@ -289,21 +291,23 @@ pub(super) fn value_for(purpose: Purpose, columns: &[Column], row: &Row) -> Opti
     column.kind.with_numbers().json(row.cell(column.at))
 }
 
-fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
+/// The index of the column that a flag names.
+pub(super) fn position(table: &Table, name: &str) -> Result<usize, String> {
     let all = 0..table.names.len();
-    let find = |name: &str| {
-        let by_name = table.names.iter().position(|other| other == name);
-        let alike = || schema::position(table.names.iter().map(String::as_str), name);
-        by_name
-            .or_else(|| all.clone().find(|at| table.place(*at) == name))
-            .or_else(alike)
-            .ok_or_else(|| {
-                let names: Vec<String> = all.clone().map(|at| name_for_flags(table, at)).collect();
-                format!("there is no column {name:?}, only {}", names.join(", "))
-            })
-    };
+    let by_name = table.names.iter().position(|other| other == name);
+    let alike = || schema::position(table.names.iter().map(String::as_str), name);
+    by_name.or_else(|| all.clone().find(|at| table.place(*at) == name)).or_else(alike).ok_or_else(
+        || {
+            let names: Vec<String> = all.clone().map(|at| name_for_flags(table, at)).collect();
+            format!("there is no column {name:?}, only {}", names.join(", "))
+        },
+    )
+}
+
+fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
+    let find = |name: &str| position(table, name);
     let unstated = |at| Stated { path: table.path(at), ..Stated::default() };
-    let mut stated = Vec::from_iter(all.clone().map(unstated));
+    let mut stated = Vec::from_iter((0..table.names.len()).map(unstated));
     for mapping in &options.field {
         let (column, path) = mapping
             .rsplit_once('=')
@@ -346,7 +350,11 @@ fn stated(table: &Table, options: &Options) -> Result<Vec<Stated>, String> {
             ));
         }
         let flag = purpose.flag(options);
-        let at = find(name).map_err(|why| format!("{why}: {flag} names another"))?;
+        let or_batch = match purpose {
+            Purpose::Reference => ", --batch NAME pays a file without references",
+            Purpose::Owner | Purpose::Amount => "",
+        };
+        let at = find(name).map_err(|why| format!("{why}: {flag} names another{or_batch}"))?;
         if let Some(other) = stated[at].purpose.replace(purpose) {
             let other = other.flag(options);
             return Err(format!("column {name:?} cannot have both {other} and {flag}"));
@@ -373,7 +381,7 @@ fn wanted_type(column: &Stated, name: &str, schema: &Json) -> Option<FieldType> 
 }
 
 /// The name of a column, or its place if it has no name of its own that a message can show.
-fn name_for_flags(table: &Table, at: usize) -> String {
+pub(super) fn name_for_flags(table: &Table, at: usize) -> String {
     let name = &table.names[at];
     if name.is_empty() || name.contains(is_disruptive) || table.names[..at].contains(name) {
         table.place(at)

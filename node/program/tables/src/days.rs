@@ -2,7 +2,7 @@
 //! workbooks do.
 
 mod clock;
-mod names;
+pub(super) mod names;
 mod written;
 
 use jiff::civil::{Date, Time};

@@ -109,6 +109,7 @@ pub(super) fn read(text: &str, options: &Options) -> Result<Grid, String> {
         };
         grid.rows.push(Row::new(number, fields.iter().map(cell)));
     }
+    grid.has_bare_commas = has_bare_cells && separator == Some(',');
     if !has_bare_cells {
         grid.rows.iter_mut().for_each(Row::make_plain);
     }

@@ -50,7 +50,7 @@ pub(super) fn plan(
     let has_assets = begins_with(&table.names, &HEAD);
     let is_export = has_assets || begins_with(&table.names, &STATEMENT_HEAD);
     // A reference stays as it is written, or its row would be paid again.
-    if options.reference.is_some() || !(is_export || has_guards(&table)) {
+    if options.is_payout() || !(is_export || has_guards(&table)) {
         return Plan::of_table(table, options, doubts);
     }
     let unchanged = (!table.is_intact).then(|| table.clone());

@@ -7,7 +7,7 @@
 //!
 //! `sheet` recognises the format, and `delimited` or `workbook` reads the cells. `header` finds the names of
 //! the columns, `rows` selects the rows, `columns` decides the type of each column, and `plan` checks the
-//! assets by the rules of the ledger.
+//! assets by the rules of the ledger. For payments, `payouts` looks at the columns that are left out.
 
 mod cells;
 mod columns;
@@ -21,8 +21,10 @@ pub mod json;
 mod names;
 mod numbers;
 mod options;
+mod payouts;
 mod plan;
-mod references;
+pub mod references;
+mod rests;
 mod rows;
 mod schema;
 mod sheet;
@@ -40,5 +42,6 @@ pub use self::{
     exports::Apostrophes,
     numbers::Decimal,
     options::{Hidden, Options, RowRange, StatedOrder, named_rows, quoted, row_list},
+    payouts::{Payout, Unit, UnitColumn},
     plan::{Asset, Doubts, Plan},
 };

@@ -53,6 +53,12 @@ pub struct Options {
     /// The column with the reference of each payment, which becomes the field `reference`. With it, other columns
     /// are left out unless `field` names them.
     pub reference: Option<String>,
+    /// The reference of all payments, in place of a column. It leaves out other columns in the same way.
+    pub batch: Option<String>,
+    /// The column with the asset of each payment.
+    pub asset: Option<String>,
+    /// The rows to pay, as `COLUMN=VALUE`. A row needs one of the values of each column that is named.
+    pub only: Vec<String>,
     /// The JSON Schema of the assets, or null. It gives columns their fields and types; the caller checks the rest.
     pub schema: Json,
 }
@@ -102,6 +108,11 @@ impl FromStr for StatedOrder {
 }
 
 impl Options {
+    /// Whether the rows are payments.
+    pub(super) fn is_payout(&self) -> bool {
+        self.reference.is_some() || self.batch.is_some()
+    }
+
     /// Whether `--skip` or `--last` leaves the row out.
     pub(super) fn skips(&self, row: u64) -> bool {
         self.last.is_some_and(|last| row > last) || self.skip.iter().any(|it| it.0.contains(&row))
@@ -110,6 +121,13 @@ impl Options {
     /// Whether `--keep` names the row.
     pub(super) fn keeps(&self, row: u64) -> bool {
         self.keep.iter().any(|it| it.0.contains(&row))
+    }
+}
+
+impl RowRange {
+    /// Whether the row is one of these.
+    pub fn contains(&self, row: u64) -> bool {
+        self.0.contains(&row)
     }
 }
 

@@ -17,7 +17,8 @@ use super::{
     json::Json,
     numbers::{in_digits, with_places},
     options::{Options, named_rows, row_list},
-    rows, schema,
+    payouts::{self, Payout},
+    rests, rows, schema,
     sheet::{self, Sheet, Table},
     values::nested,
 };
@@ -33,6 +34,8 @@ pub struct Plan {
     pub assets: Vec<Asset>,
     /// What a person should know before the assets become permanent. They quote the file.
     pub warnings: Vec<String>,
+    /// What payments need beyond their rows.
+    pub payout: Payout,
 }
 
 /// The asset of a row.
@@ -73,6 +76,14 @@ impl Asset {
         }
     }
 
+    /// Gives it the name of a batch as its reference.
+    fn join_batch(&mut self, name: &str) {
+        let mut data = nested(&self.data).unwrap_or_default();
+        data.set(REFERENCE_FIELD, name);
+        self.data = data.to_string();
+        self.reference = Some(name.to_owned());
+    }
+
     /// Takes owner and amount out of a JSON object. They stay in it if the schema lists them.
     fn of_object(row: u64, data: String, options: &Options) -> Self {
         let names = [&options.owner, &options.amount, &options.reference];
@@ -86,7 +97,7 @@ impl Asset {
             Some(if is_field { members[at].1.clone() } else { members.remove(at).1 })
         });
         let mut asset = Self::new(row, Json::Object(members).to_string(), values);
-        if let Some(reference) = &asset.reference {
+        if let Some(reference) = asset.reference.as_ref().or(options.batch.as_ref()) {
             let field = (REFERENCE_FIELD.to_owned(), Json::from(reference.as_str()));
             asset.data = Json::Object(vec![field]).to_string();
         }
@@ -116,13 +127,17 @@ impl Plan {
         Self::of(sheet::content(path).map_err(|why| Doubts(vec![why]))?, options)
     }
 
-    pub(super) fn of(content: Vec<u8>, options: &Options) -> Result<Self, Doubts> {
+    /// The same for the content of a file.
+    pub fn of(content: Vec<u8>, options: &Options) -> Result<Self, Doubts> {
         let mut doubts = Vec::new();
         let plan = Sheet::read(content, options).and_then(|sheet| match sheet {
             Sheet::Table(table) => crate::exports::plan(*table, options, &mut doubts),
-            Sheet::Objects(objects) => Self::of_objects(objects, options),
+            Sheet::Objects(objects) => Self::of_objects(objects, options, &mut doubts),
         });
-        let plan = plan.map_err(|why| doubts.push(why)).unwrap_or_default();
+        let mut plan = plan.map_err(|why| doubts.push(why)).unwrap_or_default();
+        if let Some(name) = &options.batch {
+            plan.assets.iter_mut().for_each(|asset| asset.join_batch(name));
+        }
         doubts.extend(refusals(&plan));
         let mut warnings = Vec::from_iter(plan.columns.iter().filter_map(|it| it.warning.clone()));
         if !options.date.is_empty() && !plan.columns.iter().any(Column::has_dates) {
@@ -132,10 +147,17 @@ impl Plan {
         if doubts.is_empty() { Ok(plan) } else { Err(Doubts(doubts)) }
     }
 
-    fn of_objects(objects: Vec<(u64, String)>, options: &Options) -> Result<Self, String> {
-        let columns =
-            [&options.field, &options.text, &options.number, &options.link, &options.empty];
-        if columns.iter().any(|flag| !flag.is_empty()) || options.last.is_some() {
+    fn of_objects(
+        mut objects: Vec<(u64, String)>,
+        options: &Options,
+        doubts: &mut Vec<String>,
+    ) -> Result<Self, String> {
+        let columns = [&options.text, &options.number, &options.link, &options.empty];
+        let is_ignoring = |mapping: &String| options.is_payout() && mapping.ends_with('=');
+        if columns.iter().any(|flag| !flag.is_empty())
+            || !options.field.iter().all(is_ignoring)
+            || options.last.is_some()
+        {
             return Err(
                 "--field, --text, --number, --link, --empty and --last are for tables, not for JSON"
                     .to_owned(),
@@ -144,8 +166,16 @@ impl Plan {
         if options.date.iter().any(|it| it.column.is_some()) {
             return Err("--date is for tables: the values of JSON stay as they are".to_owned());
         }
+        let mut payout = Payout::default();
+        if options.is_payout() {
+            let mut table = payouts::table_of(&objects);
+            payout = payouts::survey(&mut table, options, doubts)?;
+            let rows = &table.grid.rows;
+            objects
+                .retain(|(number, _)| rows.binary_search_by_key(number, |row| row.number).is_ok());
+        }
         let assets = objects.into_iter().map(|(row, data)| Asset::of_object(row, data, options));
-        Ok(Self { assets: assets.collect(), ..Self::default() })
+        Ok(Self { assets: assets.collect(), payout, ..Self::default() })
     }
 
     pub(super) fn of_table(
@@ -154,6 +184,10 @@ impl Plan {
         doubts: &mut Vec<String>,
     ) -> Result<Self, String> {
         doubts.extend(rows::select(&mut table, options));
+        doubts.extend(rests::doubts(&table, options));
+        let names = table.names.join(", ");
+        let payout = options.is_payout().then(|| payouts::survey(&mut table, options, doubts));
+        let payout = payout.transpose()?.unwrap_or_default();
         let columns = columns::decide(&mut table, options, doubts)?;
         if table.grid.rows.is_empty() && doubts.is_empty() {
             return Err("--last, --skip or --hidden leaves no row with an asset".to_owned());
@@ -163,7 +197,7 @@ impl Plan {
         for row in &table.grid.rows {
             let data = columns::data(&columns, row);
             let data = data.map_err(|why| format!("row {}: {why}", row.number))?.to_string();
-            if data == "{}" && options.reference.is_none() && !options.keeps(row.number) {
+            if data == "{}" && !options.is_payout() && !options.keeps(row.number) {
                 empty.push(row.number);
             }
             let purposes = [Purpose::Owner, Purpose::Amount, Purpose::Reference];
@@ -182,10 +216,9 @@ impl Plan {
                  --keep {list} makes empty assets"
             ));
         }
-        let names: Vec<&str> = table.names.iter().map(String::as_str).collect();
         let sheet = table.grid.sheet.map(|name| format!(" of sheet {name:?}")).unwrap_or_default();
-        let header = |head| format!("row {head}{sheet} names the columns: {}", names.join(", "));
-        Ok(Self { header: table.head.map(header), columns, assets, warnings: Vec::new() })
+        let header = |head| format!("row {head}{sheet} names the columns: {names}");
+        Ok(Self { header: table.head.map(header), columns, assets, warnings: Vec::new(), payout })
     }
 }
 

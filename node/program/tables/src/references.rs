@@ -1,9 +1,80 @@
-//! References of payments that a spreadsheet changes. A changed reference would be paid a second time.
+//! References of payments, and what a spreadsheet makes of them. A changed reference would be paid a second time.
+//!
+//! The ledger has only the hash of a paid reference. So a due reference is compared by looking up the keys of all
+//! its other spellings.
 
-use super::{cells::Cell, options::quoted};
+mod dates;
+mod numbers;
 
-/// The digits of a number that a spreadsheet keeps. It writes zeros for the others.
-const KEPT_DIGITS: usize = 15;
+use std::collections::BTreeSet;
+
+use cairn_ledger::class::{Comparison, UniqueField};
+
+use self::numbers::{is_digits, lost_digits};
+use super::{
+    cells::Cell,
+    options::{named_rows, quoted},
+};
+
+/// What word processors write for a hyphen.
+const DASHES: [&str; 6] = ["–", "—", "‐", "‑", "‒", "−"];
+
+/// What spreadsheets of several languages save for each boolean.
+const BOOLEANS: [&str; 2] =
+    ["TRUE WAHR VRAI VERDADERO VERO WAAR", "FALSE FALSCH FAUX FALSO ONWAAR"];
+
+/// The idempotency key of a reference. References have one key if `looks2` takes them for one value, or if they are
+/// numbers that differ in leading zeros.
+pub fn key(reference: &str) -> String {
+    let folded = UniqueField::new("reference", Some(Comparison::Looks2)).form_of_text(reference);
+    unfolded_key(folded.as_deref().unwrap_or(reference))
+}
+
+/// The other keys with which exactly this text may be paid: by an earlier release, or by another program.
+pub fn earlier_keys(reference: &str) -> BTreeSet<String> {
+    let mut keys = BTreeSet::from([unfolded_key(reference), reference.to_owned()]);
+    keys.remove(&key(reference));
+    keys
+}
+
+/// The keys that earlier releases gave to the usual spellings with other dashes and apostrophes.
+pub fn typographic_keys(key: &str) -> BTreeSet<String> {
+    let mut keys = BTreeSet::from(DASHES.map(|dash| key.replace('-', dash)));
+    let one_dash = |(at, _)| format!("{}–{}", &key[..at], &key[at + 1..]);
+    keys.extend(key.match_indices('-').take(DASHES.len()).map(one_dash));
+    keys.extend([key.replace(" - ", " – "), key.replace('\'', "’"), key.replace("''", "\"")]);
+    keys.remove(key);
+    keys
+}
+
+/// The keys of what a spreadsheet makes of a reference, and of what it may have made this reference of. `year` is
+/// the present one, which a spreadsheet gives to a date without a year.
+pub fn rewritten_keys(key: &str, year: i16) -> BTreeSet<String> {
+    // An apostrophe or `="007"` marks a text, until the file is saved again.
+    let marked = key.strip_prefix("=''").and_then(|rest| rest.strip_suffix("''"));
+    let bare = marked.or_else(|| key.strip_prefix('\'')).unwrap_or(key);
+    let mut texts = vec![bare.to_owned()];
+    texts.extend(numbers::spellings(bare));
+    texts.extend(dates::spellings(bare, year));
+    texts.extend(booleans(bare).into_iter().flat_map(|words| words.split(' ')).map(str::to_owned));
+    let mut keys: BTreeSet<String> = texts.iter().map(|text| unfolded_key(text)).collect();
+    keys.remove(key);
+    keys
+}
+
+/// Whether two keys differ only in their digits, as two references of one series do.
+pub fn are_of_one_series(one: &str, other: &str) -> bool {
+    let is_alike =
+        |(one, other): (u8, u8)| one == other || (one.is_ascii_digit() && other.is_ascii_digit());
+    one.len() == other.len() && one.bytes().zip(other.bytes()).all(is_alike)
+}
+
+/// Whether a spreadsheet may have made this key of more numbers than [`rewritten_keys`] has, as with `1.23457E+11`.
+pub fn has_lost_digits(key: &str) -> bool {
+    let lost = lost_digits(key);
+    (key.contains("E+") && crate::numbers::is_shortened(key))
+        || (lost.len() > numbers::TRIED_DIGITS && lost.bytes().all(|digit| digit == b'0'))
+}
 
 /// The message if all long references end in zeros where a spreadsheet loses digits.
 pub(super) fn rounding_doubt(cells: &[(u64, &Cell)], column: &str) -> Option<String> {
@@ -17,27 +88,85 @@ pub(super) fn rounding_doubt(cells: &[(u64, &Cell)], column: &str) -> Option<Str
     ))
 }
 
-/// The warning if a spreadsheet would save a reference as another number.
-pub(super) fn rounding_warning(cells: &[(u64, &Cell)]) -> Option<String> {
-    let has_last_zero = |text: &str| {
-        let parts = text.split_once(['.', ',']);
-        parts.is_some_and(|(whole, fraction)| is_digits(whole) && is_digits(fraction))
-            && text.ends_with('0')
+/// The warning if a spreadsheet would save references in another way.
+pub(super) fn rewriting_warning(cells: &[(u64, &Cell)]) -> Option<String> {
+    let is_rewritten = |text: &str| {
+        let text = text.to_uppercase();
+        numbers::is_rewritten(&text).unwrap_or_else(|| dates::is_date(&text))
+            || booleans(&text).is_some()
     };
-    let mut texts = cells.iter().map(|(_, cell)| cell.shown());
-    let example = texts.find(|text| has_last_zero(text) || !lost_digits(text).is_empty())?;
+    let rewritten: Vec<_> = cells.iter().filter(|(_, cell)| is_rewritten(cell.shown())).collect();
+    let example = rewritten.first()?.1.shown();
     Some(format!(
-        "a spreadsheet changes references such as {example:?}, and they would be paid again: repeat this only with the same file"
+        "{}: a spreadsheet changes references such as {example:?}: keep this file, or format the column as text before you save it again",
+        named_rows(&Vec::from_iter(rewritten.iter().map(|(row, _)| *row)))
     ))
 }
 
-fn lost_digits(text: &str) -> &str {
-    if !is_digits(text) {
-        return "";
-    }
-    text.trim_start_matches('0').get(KEPT_DIGITS..).unwrap_or_default()
+fn unfolded_key(reference: &str) -> String {
+    let words: Vec<&str> = reference.split_whitespace().collect();
+    let text = words.join(" ").to_uppercase();
+    if is_digits(&text) { format!("{:0>1}", text.trim_start_matches('0')) } else { text }
 }
 
-fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+/// All words for the boolean that a text is.
+fn booleans(text: &str) -> Option<&'static str> {
+    BOOLEANS.into_iter().find(|words| words.split(' ').any(|word| word == text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spellings_of_one_reference_have_one_key() {
+        #[rustfmt::skip]
+        let table = [
+            ("007", "7"), ("00", "0"), ("inv\u{a0} 7", "INV 7"), ("INV–77", "INV-77"), ("07-1", "07-1"),
+            ("ＩＮＶ\u{200b}‑７", "INV-7"), ("Mu\u{308}ller’s", "MÜLLER'S"),
+        ];
+        table.into_iter().for_each(|(reference, wanted)| assert_eq!(key(reference), wanted));
+        assert!(earlier_keys("inv–77").contains("INV–77"));
+        assert!(typographic_keys("INV-77-A").contains("INV–77-A"));
+    }
+
+    #[test]
+    fn a_rewritten_reference_is_found_in_both_directions() {
+        let finds = |one: &str, other: &str| rewritten_keys(&key(one), 2027).contains(&key(other));
+        #[rustfmt::skip]
+        let rewritten = [
+            ("2027-01",          "Jan-27|Jan 27|janv.-27|ene-27|1/1/2027|01.01.2027|2027-01-01|46388|2027年1月|27-Jan"),
+            ("03/2027",          "Mar-27|Mrz 27|mars-27|2027-03-01|March 2027"),
+            ("2027-01-15",       "1/15/2027|15/01/2027|15.01.27|15-Jan-27|2027/1/15|46402|January 15, 2027|2027. 1. 15."),
+            ("2027-01-15",       "2027-01-15 00:00:00|1/15/2027 0:00"),
+            ("1-2",              "2-Jan|01. Feb|01-févr|2027-01-02|02/01/2027|1月2日"),
+            ("SEPT2",            "2-Sep"),
+            ("1-2-3",            "1/2/2003|01.02.2003"),
+            ("2027-01-15T14:30:07", "1/15/2027 14:30|15.01.2027 14:30|1/15/2027 2:30:07 PM"),
+            ("9:30",             "09:30:00|9:30:00 AM"),
+            ("2027.10",          "2027.1|2027,1|2027.100|Okt 27"),
+            ("7.00",             "7|7,0"),
+            ("01.50",            "1.5"),
+            ("1234567",          "1,234,567|1.234.567|+1234567|'1234567"),
+            ("12E3",             "12000"),
+            ("1234567890123456", "1234567890123450|1234567890123460"),
+            ("true",             "WAHR"),
+        ];
+        for (one, others) in rewritten {
+            for other in others.split('|') {
+                assert!(finds(one, other) && finds(other, one), "{one} and {other}");
+            }
+        }
+        assert!(finds("123456789012", "1.23457E+11") && has_lost_digits("1,23457E+11"));
+        #[rustfmt::skip]
+        let new = [
+            ("2027-01", "2027-02"), ("2027-01", "Feb-27"), ("Jan-27", "Jan-28"), ("2027-01", "2028-01"), ("1-2", "2-1"),
+            ("2027-01-02", "2027-02-01"), ("01.02.2027", "02.01.2027"), ("2027-01-15", "2028-01-15"), ("1.1", "1.2"),
+            ("2027-01", "2027-01-15"), ("27-01-26", "26-01-27"), ("INV-1", "INV-01"), ("10", "100"),
+        ];
+        for (one, other) in new {
+            assert!(!finds(one, other) && !finds(other, one), "{one} and {other}");
+        }
+        assert!(rewritten_keys("INV-1001", 2027).is_empty());
+    }
 }

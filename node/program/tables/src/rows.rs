@@ -12,8 +12,8 @@ use super::{
     values::is_missing,
 };
 
-/// A payment has a recipient, an amount and a reference.
-const PAYMENT_CELLS: usize = 3;
+/// A payment has a recipient and an amount, and outside a batch a reference.
+const PAYMENT_CELLS: usize = 2;
 
 /// Why a row may be no asset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,6 +80,7 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
     let mut totals = Totals::new(table.names.len());
     let mut found = Vec::<(&Row, Reason)>::new();
     let shifted = shifted_payments(table, options);
+    let payment_cells = PAYMENT_CELLS + usize::from(options.reference.is_some());
     for (at, row) in rows.iter().enumerate() {
         let before = at.checked_sub(1).map(|at| rows[at].number);
         let is_last = at + 1 == rows.len();
@@ -105,7 +106,7 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
             () if is_rule(row) => Some(Reason::Rule),
             () if shifted.contains(&row.number) => Some(Reason::Long),
             // Totals and notes are refused later, because they lack a valid recipient.
-            () if options.reference.is_some() && row.filled().count() >= PAYMENT_CELLS => {
+            () if options.is_payout() && row.filled().count() >= payment_cells => {
                 (is_short && shifted.is_empty()).then_some(Reason::Short)
             }
             () if totals.is_total(row, is_last) => Some(Reason::Total),
@@ -133,7 +134,7 @@ fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
 /// The rows of a text with more cells than names, or than other rows. Payments leave further columns out, so `1,250.00`
 /// would pass as 1.
 fn shifted_payments(table: &Table, options: &Options) -> BTreeSet<u64> {
-    if options.reference.is_none() || table.head.is_none() || table.grid.sheet.is_some() {
+    if !options.is_payout() || table.head.is_none() || table.grid.sheet.is_some() {
         return BTreeSet::new();
     }
     let rows = table.grid.rows.iter();

@@ -1,6 +1,7 @@
 //! Recognises what a file is by its content, and separates the names of its columns from its rows.
 
 use std::{
+    collections::BTreeMap,
     fs,
     ops::{Range, RangeInclusive},
     path::Path,
@@ -50,6 +51,10 @@ pub(super) struct Grid {
     pub(super) column_numbers: Vec<usize>,
     /// The rows that may have been read wrongly, each with a message.
     pub(super) faults: Vec<(u64, String)>,
+    /// Whether commas separate cells that have no quotation marks.
+    pub(super) has_bare_commas: bool,
+    /// The currency that the format of a number shows, by the number of its row and the index of its column.
+    pub(super) currencies: BTreeMap<(u64, usize), String>,
 }
 
 /// Merged cells, of which the first has the value.

@@ -146,6 +146,7 @@ impl StoredSheet {
         let computed = self.cells.iter().filter(|(_, cell)| has_result(cell));
         let computed: BTreeSet<u32> = computed.map(|((_, column), _)| *column).collect();
         let mut rows: Vec<Row> = Vec::new();
+        let mut currencies = BTreeMap::new();
         for ((row, column), stored) in self.cells {
             let number = u64::from(row) + 1;
             if rows.last().is_none_or(|last| last.number != number) {
@@ -160,6 +161,8 @@ impl StoredSheet {
             let Some(last) = rows.last_mut() else { continue };
             let lacks_result = self.may_lack_results && !computed.contains(&column);
             last.is_computed &= stored.is_formula;
+            let currency = stored.format.as_deref().and_then(crate::currencies::of_format);
+            currencies.extend(currency.map(|currency| ((number, index(column)), currency)));
             last.set(index(column), stored.shown(self.epoch, lacks_result));
         }
         let merge = |area: &Dimensions| Merge {
@@ -176,6 +179,7 @@ impl StoredSheet {
             merged: merged.map(|(merge, _)| merge).collect(),
             hidden_columns: used.iter().filter(|it| is_hidden(it)).map(|it| index(*it)).collect(),
             column_numbers: used.iter().map(|column| *column as usize + 1).collect(),
+            currencies,
             ..Grid::default()
         })
     }

@@ -1,7 +1,7 @@
 //! The names of months and weekdays, in English, German, French, Spanish, Italian, Portuguese, Dutch, the Scandinavian
 //! languages, Polish and Russian. Each may be cut, as in `Sept.`.
 
-const MONTHS: [&str; 12] = [
+pub(crate) const MONTHS: [&str; 12] = [
     "january januar jänner janvier enero gennaio janeiro januari stycznia styczeń января январь",
     "february februar février fevrier febrero febbraio fevereiro februari lutego luty февраля февраль",
     "march märz maerz mrz mars marzo março marco maart mrt marts marca marzec марта",
@@ -28,7 +28,7 @@ const WEEKDAYS: [&str; 7] = [
 ];
 
 /// The number of the only month that a word in lower case can mean.
-pub(super) fn month(word: &str) -> Option<i8> {
+pub(crate) fn month(word: &str) -> Option<i8> {
     let mut all = (1..).zip(MONTHS).filter(|(_, names)| begins_one(word, names, 3));
     all.next().filter(|_| all.next().is_none()).map(|(number, _)| number)
 }

@@ -22,7 +22,7 @@ struct Field {
 pub(crate) fn intact_table(text: &str, options: &Options) -> Option<Table> {
     let is_read_otherwise = options.no_header
         || options.header.is_some_and(|row| row != 1)
-        || options.reference.is_some()
+        || options.is_payout()
         || options.apostrophes == Some(Apostrophes::Keep);
     if is_read_otherwise || !text.starts_with(&HEAD.join(",")) {
         return None;

@@ -254,7 +254,12 @@ impl OpenCell {
         match stored.data {
             _ if self.is_error => stored.data = Data::Error(CellErrorType::Other(shown)),
             Data::Empty if !self.paragraphs.is_empty() => stored.data = Data::String(shown),
-            Data::Float(_) => stored.format = stored.format.or_else(|| formats::of_number(&shown)),
+            Data::Float(_) => {
+                stored.format = stored
+                    .format
+                    .or_else(|| formats::of_number(&shown))
+                    .or_else(|| crate::currencies::format_of(&shown))
+            }
             Data::DateTime(_) | Data::DateTimeIso(_) => stored.format = formats::of_time(&shown),
             _ => {}
         }

@@ -1,0 +1,165 @@
+//! What a table of payments needs beyond an import. A payment takes three columns and leaves out the others, which
+//! is safe only if they do not change the meaning of a row.
+
+mod conditions;
+mod units;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use self::units::{Unit, UnitColumn};
+use super::{
+    cells::{Cell, Origin, Row},
+    columns::{REFERENCE_FIELD, name_for_flags, position},
+    json::Json,
+    options::{Hidden, Options, named_rows, quoted},
+    sheet::{Grid, Table},
+    values::nested,
+};
+
+/// The most values of a column that a message lists.
+const LISTED_MAX: usize = 5;
+
+/// What the caller has to compare with the ledger.
+#[derive(Default)]
+pub struct Payout {
+    /// The columns with currencies or assets.
+    pub units: Vec<UnitColumn>,
+    /// The rows with the recipient, the amount and the currency of a row that `--only` leaves out.
+    pub lookalikes: BTreeSet<u64>,
+}
+
+/// Removes the rows that `--only` leaves out. The messages about columns that may change a row's meaning, other than
+/// by its currency, are added to `doubts`.
+pub(super) fn survey(
+    table: &mut Table,
+    options: &Options,
+    doubts: &mut Vec<String>,
+) -> Result<Payout, String> {
+    let of_amounts = units::add_column_for_amounts(table, options);
+    let (chosen, left_out) = choose_rows(table, options)?;
+    let table = &*table;
+    let find = |name: &str| position(table, name).ok();
+    let asset = options.asset.as_ref().map(|name| position(table, name));
+    let asset = asset.transpose().map_err(|why| format!("{why}: --asset-column names another"))?;
+    let used = [&options.owner, &options.amount, &options.reference].into_iter().flatten();
+    let used: Vec<usize> = used.filter_map(|name| find(name)).collect();
+    let fields = options.field.iter().filter_map(|mapping| mapping.rsplit_once('='));
+    let fields: BTreeMap<usize, &str> =
+        fields.filter_map(|(name, path)| Some((find(name)?, path))).collect();
+    let mut units = Vec::new();
+    for at in 0..table.names.len() {
+        let is_skipped =
+            options.hidden == Some(Hidden::Skip) && table.grid.hidden_columns.contains(&at);
+        let is_ignored = used.contains(&at) || is_skipped || fields.get(&at) == Some(&"");
+        if is_ignored && asset != Some(at) {
+            continue;
+        }
+        let name = name_for_flags(table, at);
+        let heading = &table.names[at];
+        let values: Vec<&str> = table.grid.rows.iter().map(|row| row.cell(at).shown()).collect();
+        let numbers = table.grid.rows.iter().map(|row| row.number);
+        let is_chosen = chosen.contains(&at);
+        let is_unused_reference = options.batch.is_some()
+            && find(REFERENCE_FIELD) == Some(at)
+            && !fields.contains_key(&at)
+            && values.iter().any(|value| !value.is_empty());
+        if is_unused_reference {
+            doubts.push(format!(
+                "column {name:?}: --batch does not see what was paid under these references: omit --batch, or {}",
+                ignoring(&name)
+            ));
+        } else if [asset, of_amounts].contains(&Some(at)) || units::has_units(heading, &values) {
+            let values = numbers.zip(values.into_iter().map(str::to_owned)).collect();
+            units.push(UnitColumn { name, names_assets: asset == Some(at), is_chosen, values });
+        } else if !is_chosen {
+            doubts.extend(conditions::doubt(&name, heading, &Vec::from_iter(numbers.zip(values))));
+        }
+    }
+    let of_units = units.iter().filter_map(|column| find(&column.name));
+    let compared = [&options.owner, &options.amount].into_iter().flatten();
+    let compared: Vec<usize> = compared.filter_map(|name| find(name)).chain(of_units).collect();
+    let cells =
+        |row: &Row| Vec::from_iter(compared.iter().map(|at| row.cell(*at).shown().to_lowercase()));
+    let left_out: BTreeSet<Vec<String>> = left_out.iter().map(cells).collect();
+    let lookalikes = table.grid.rows.iter().filter(|row| left_out.contains(&cells(row)));
+    Ok(Payout { units, lookalikes: lookalikes.map(|row| row.number).collect() })
+}
+
+/// JSON objects as a table with a column for each name of a member.
+pub(super) fn table_of(objects: &[(u64, String)]) -> Table {
+    let mut columns = BTreeMap::<String, usize>::new();
+    let mut names = Vec::new();
+    let mut rows = Vec::with_capacity(objects.len());
+    for (number, object) in objects {
+        let mut row = Row::new(*number, []);
+        let Some(Json::Object(members)) = nested(object) else { continue };
+        for (name, value) in members {
+            let at = *columns.entry(name).or_insert_with_key(|name| {
+                names.push(name.clone());
+                names.len() - 1
+            });
+            match value {
+                Json::Null => {}
+                Json::String(text) => row.set(at, Cell::of(&text, Origin::Stored)),
+                other => row.set(at, Cell::of(&other.to_string(), Origin::Plain)),
+            }
+        }
+        rows.push(row);
+    }
+    Table { names, grid: Grid { rows, ..Grid::default() }, ..Table::default() }
+}
+
+/// Keeps the rows that have one of the values of `--only` in each of its columns. Returns those columns, and the other
+/// rows.
+fn choose_rows(
+    table: &mut Table,
+    options: &Options,
+) -> Result<(BTreeSet<usize>, Vec<Row>), String> {
+    let mut wanted = BTreeMap::<usize, Vec<String>>::new();
+    for choice in &options.only {
+        let (name, value) = choice
+            .split_once('=')
+            .ok_or_else(|| format!("--only {choice:?} must be COLUMN=VALUE"))?;
+        wanted.entry(position(table, name)?).or_default().push(value.trim().to_lowercase());
+    }
+    let mut left_out = Vec::new();
+    for (at, values) in &wanted {
+        let is_wanted = |row: &Row| values.contains(&row.cell(*at).shown().to_lowercase());
+        let rows = &table.grid.rows;
+        if !rows.is_empty() && !rows.iter().any(is_wanted) {
+            return Err(format!(
+                "--only leaves no row: column {:?} has {}",
+                name_for_flags(table, *at),
+                listed(rows.iter().map(|row| (row.number, row.cell(*at).shown())))
+            ));
+        }
+        left_out.extend(table.grid.rows.extract_if(.., |row| !is_wanted(row)));
+    }
+    Ok((wanted.into_keys().collect(), left_out))
+}
+
+/// The first values with their rows, as in `"EUR" in rows 2,4, "JPY" in row 3`.
+fn listed<'v>(cells: impl Iterator<Item = (u64, &'v str)>) -> String {
+    let mut rows = BTreeMap::<&str, Vec<u64>>::new();
+    cells.for_each(|(row, value)| rows.entry(value).or_default().push(row));
+    let mut values = Vec::from_iter(rows);
+    values.sort_by_key(|(_, rows)| rows[0]);
+    let one = |(value, rows): &(&str, Vec<u64>)| format!("{value:?} in {}", named_rows(rows));
+    let list = Vec::from_iter(values.iter().take(LISTED_MAX).map(one)).join(", ");
+    if values.len() > LISTED_MAX { format!("{list}, and more") } else { list }
+}
+
+/// The advice to choose the rows with a value.
+fn choosing(column: &str, value: &str) -> String {
+    format!("--only {} pays the rows with that value", quoted(&format!("{column}={value}")))
+}
+
+/// The advice to leave a column out.
+fn ignoring(column: &str) -> String {
+    format!("--field {} ignores the column", quoted(&format!("{column}=")))
+}
+
+/// Whether a list with blanks between its words has this one.
+fn lists(list: &str, word: &str) -> bool {
+    list.split_whitespace().any(|known| known == word)
+}

@@ -1,0 +1,124 @@
+//! Columns that say whether a row is to be paid, in which direction, or that its amount is not the whole of it.
+
+use super::{choosing, ignoring, listed, lists};
+use crate::names::words;
+
+// In the lists of values, `_` stands for a blank.
+
+const STATUS_NAMES: &str =
+    "status statut stato situação situacao zustand статус 状态 状態 ステータス";
+/// These also name a part of an address.
+const STATE_NAMES: &str = "state état etat estado stan";
+/// A value in such a column holds the row back.
+const STOPPING_NAMES: &str = "paid cancelled canceled cancel void voided hold blocked skip exclude excluded \
+    rejected reversed refunded settled sent done deleted disputed bezahlt gezahlt ausgezahlt überwiesen storniert \
+    storno gesperrt erledigt payé payée réglé annulé pagado pagada anulado cancelado pagato annullato pago betaald";
+/// A row needs a value in such a column.
+const ALLOWING_NAMES: &str = "approved approval approve authorised authorized released confirmed include eligible \
+    active valid payable freigabe freigegeben genehmigt approuvé validé aprobado approvato aprovado goedgekeurd";
+const SIGN_NAMES: &str = "sign direction vorzeichen richtung sens signe signo segno dc cd drcr crdr sh debitcredit \
+    creditdebit sollhaben cdtdbtind afbij";
+/// The values that leave an amount as it is are 0 in the first list, and 1 in the second.
+const ADDING_NAMES: &str = "cents cent pence rappen centimes centavos céntimos decimals exponent";
+const SCALING_NAMES: &str =
+    "multiplier factor scale divisor faktor multiplikator facteur multiplicateur multiplicador";
+
+const STOPPING_VALUES: &str = "paid already_paid paid_out paid_earlier partially_paid cancelled canceled cancel void \
+    voided on_hold hold blocked rejected declined denied failed reversed refunded returned settled disputed duplicate \
+    draft unapproved not_approved do_not_pay don_t_pay bezahlt bereits_bezahlt ausgezahlt überwiesen storniert storno \
+    gesperrt abgelehnt nicht_zahlen payé payée déjà_payé réglé annulé annulée rejeté bloqué pagado pagada anulado \
+    cancelado rechazado pagato annullato pago betaald geannuleerd оплачено отменено 已支付 已付款 支払済";
+/// A remark that begins so holds its row back.
+const STOPPING_REMARKS: [&str; 8] = [
+    "do_not_pay",
+    "don_t_pay",
+    "already_paid",
+    "paid_on_",
+    "on_hold",
+    "nicht_zahlen",
+    "bereits_bezahlt",
+    "ne_pas_payer",
+];
+const DUE_VALUES: &str = "due open unpaid not_paid outstanding overdue approved ready new active ok payable to_pay \
+    authorised authorized confirmed offen fällig unbezahlt freigegeben genehmigt à_payer ouvert approuvé validé \
+    aprobado da_pagare approvato aprovado goedgekeurd";
+/// These may await the payment or its approval, which shows only beside other values.
+const WAITING_VALUES: &str = "pending scheduled ausstehend en_attente pendiente pendente";
+const NO: &str = "no n false 0 nein falsch non faux não nao falso nee нет";
+const DIRECTIONS: [(&str, &str); 9] = [
+    ("debit", "credit"),
+    ("débit", "crédit"),
+    ("dr", "cr"),
+    ("dbit", "crdt"),
+    ("soll", "haben"),
+    ("in", "out"),
+    ("incoming", "outgoing"),
+    ("af", "bij"),
+    ("+", "-"),
+];
+
+/// The message about a column that a payment would leave out, if its values matter. `name` is how flags name it.
+pub(super) fn doubt(name: &str, heading: &str, cells: &[(u64, &str)]) -> Option<String> {
+    let values: Vec<String> = cells.iter().map(|(_, value)| folded(value)).collect();
+    if values.iter().all(String::is_empty) {
+        return None;
+    }
+    let words = words(heading);
+    let is_named = |list: &str| words.iter().any(|word| lists(list, word));
+    let ends_with = |list: &str| {
+        words.iter().any(|word| list.split_whitespace().any(|known| word.ends_with(known)))
+    };
+    let has = |list: &str| values.iter().any(|value| lists(list, value));
+    let is_uniform = values.iter().all(|value| *value == values[0]);
+    let is_no = |value: &str| {
+        value.is_empty() || value == "-" || lists(NO, value) || value.parse() == Ok(0.0)
+    };
+    let is_stopping = |value: &str| {
+        lists(STOPPING_VALUES, value)
+            || STOPPING_REMARKS.iter().any(|start| value.starts_with(start))
+    };
+    // `Paid to` has a name, and `hours paid` no amount.
+    let is_other = is_named("to by for an von par hours days leave");
+    let has_both = |(one, other): (&str, &str)| {
+        let is_direction = |value: &String| value.is_empty() || value == one || value == other;
+        has(one) && has(other) && values.iter().all(is_direction)
+    };
+    let is_sign = lists(SIGN_NAMES, &words.concat());
+    let is_status = ends_with(STATUS_NAMES) || (is_named(STATE_NAMES) && has(DUE_VALUES));
+
+    let check = |what: &str, is_payable: &dyn Fn(&str) -> bool| {
+        let example = values.iter().position(|value| is_payable(value));
+        (!values.iter().all(|value| is_payable(value))).then(|| {
+            format!(
+                "column {name:?} may {what}: it has {}: {}, {}",
+                listed(cells.iter().copied()),
+                choosing(name, example.map_or("VALUE", |at| cells[at].1)),
+                ignoring(name)
+            )
+        })
+    };
+    let not_due = "say that rows are not to be paid";
+    match () {
+        () if is_sign || DIRECTIONS.into_iter().any(has_both) => {
+            check("give the direction of each amount", &|value| is_uniform && value != "-")
+        }
+        () if is_status => check(not_due, &|value| {
+            lists(DUE_VALUES, value) || (is_uniform && lists(WAITING_VALUES, value))
+        }),
+        () if is_named(STOPPING_NAMES) && !is_other => check(not_due, &is_no),
+        () if is_named(ALLOWING_NAMES) || heading.to_lowercase() == "pay?" => {
+            check(not_due, &|value| !is_no(value) && !is_stopping(value))
+        }
+        () if lists(ADDING_NAMES, &words.concat()) => check("change the amounts", &is_no),
+        () if lists(SCALING_NAMES, &words.concat()) => {
+            check("change the amounts", &|value| value.is_empty() || value.parse() == Ok(1.0))
+        }
+        () => check(not_due, &|value| !is_stopping(value)),
+    }
+}
+
+/// The words of a value in lower case, or all of a value without words.
+fn folded(value: &str) -> String {
+    let words = words(value).join("_");
+    if words.is_empty() { value.replace(',', ".") } else { words }
+}

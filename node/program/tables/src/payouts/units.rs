@@ -1,0 +1,196 @@
+//! Where a file says in which currency, asset or unit its amounts are, and whether that is the asset to be paid.
+
+use std::collections::BTreeSet;
+
+use super::{choosing, ignoring, listed, lists};
+use crate::{
+    cells::{Cell, Origin},
+    columns::position,
+    currencies::{self, codes},
+    names::words,
+    numbers::is_number,
+    options::Options,
+    sheet::Table,
+};
+
+/// How flags name the currencies that stand in the amounts, in their formats or in their heading.
+const OF_AMOUNTS: &str = "unit of amount";
+
+/// A heading with one of these words, also within a compound, names currencies.
+const CURRENCY_NAMES: &str = "currency currencies ccy währung waehrung devise monnaie moneda divisa moeda valuta \
+    waluta valuutta валюта 通貨 币种 货币 幣別 통화";
+/// These have other meanings beside words that are no [`FILLERS`], as in `business unit`.
+const ASSET_NAMES: &str = "asset token coin crypto symbol ticker mint denom denomination cur curr whg wkz měna unit uom \
+    einheit unité unidad unità actif activo jeton chain network";
+const FILLERS: &str =
+    "id code name address addr contract type iso payment payout pay amount of the class";
+
+/// Codes of currencies that are also names or words.
+const ALSO_WORDS: &str =
+    "all amd ang bam bob cad cup dai gel kes mad mop pen php ron rub sos top try yen minor";
+
+const SMALL_UNITS: &str = "cent cents pence pennies rappen centimes centavos minor wei gwei satoshi satoshis sats lamports";
+const LARGE_UNITS: &str =
+    "thousand thousands million millions tsd mio teur keur kusd tausend milliers lakh crore";
+
+/// A column with the currency, the asset or the unit of each amount.
+pub struct UnitColumn {
+    /// How flags name it.
+    pub name: String,
+    /// Whether `--asset-column` names it.
+    pub names_assets: bool,
+    /// Whether `--only` has chosen its values.
+    pub(super) is_chosen: bool,
+    /// Each row with its value, in the order of the plan's assets.
+    pub values: Vec<(u64, String)>,
+}
+
+/// The asset that is paid, as a file may name it.
+pub struct Unit<'a> {
+    /// Its names, of which messages show the first.
+    pub names: &'a [String],
+    /// Whether its amounts have decimals.
+    pub has_decimals: bool,
+}
+
+impl UnitColumn {
+    /// The name of the asset that a value means: `EUR` for `€`.
+    pub fn asset_name(value: &str) -> &str {
+        match codes(value)[..] {
+            [code] if !value.is_ascii() => code,
+            _ => value,
+        }
+    }
+
+    /// Compares the cells of the rows that pay one asset with it. `is_other_asset` says whether a value names another
+    /// asset of the ledger. Returns a warning if nothing shows whether their only value means the asset.
+    ///
+    /// # Errors
+    /// The message if they are in several currencies, or in another one.
+    pub fn check(
+        &self,
+        cells: &[(u64, &str)],
+        unit: &Unit<'_>,
+        is_other_asset: impl Fn(&str) -> bool,
+    ) -> Result<Option<String>, String> {
+        let Self { name, .. } = self;
+        let asset = &unit.names[0];
+        let values: BTreeSet<&str> = cells.iter().map(|(_, value)| *value).collect();
+        let open =
+            values.iter().copied().filter(|value| !value.is_empty() && !unit.is_called(value));
+        let open: Vec<&str> = open.collect();
+        let Some(first) = open.first() else { return Ok(None) };
+        let has = listed(cells.iter().copied());
+        let meaning = |value: &&str| Self::asset_name(value).to_lowercase();
+        let are_several = values.iter().map(meaning).collect::<BTreeSet<_>>().len() > 1;
+        if are_several && !self.is_chosen {
+            let own = values.iter().find(|value| unit.is_called(value)).unwrap_or(first);
+            return Err(format!(
+                "column {name:?} names several currencies or assets, and all would be paid in {asset}: it has {has}: {}, \
+                 --asset-column {} pays each row in its own asset, {}",
+                choosing(name, own),
+                crate::quoted(name),
+                ignoring(name),
+            ));
+        }
+        if open.iter().any(|value| unit.excludes(value) || is_other_asset(value)) {
+            return Err(format!(
+                "column {name:?} has {has}, but the amounts would be paid as they are in {asset}: convert them, \
+                 or --asset names another asset, or {}",
+                ignoring(name)
+            ));
+        }
+        Ok((!self.is_chosen)
+            .then(|| format!("column {name:?} has {first:?}, which is paid in {asset}")))
+    }
+}
+
+impl Unit<'_> {
+    fn is_called(&self, value: &str) -> bool {
+        let is_name = |name: &String| name.to_lowercase() == value.to_lowercase();
+        let currencies = self.currencies();
+        self.names.iter().any(is_name) || codes(value).iter().any(|code| currencies.contains(code))
+    }
+
+    /// Whether a value that is none of its names is plainly something else.
+    fn excludes(&self, value: &str) -> bool {
+        let has = |list| words(value).iter().any(|word| lists(list, word));
+        has(LARGE_UNITS)
+            || (has(SMALL_UNITS) && self.has_decimals)
+            || (!codes(value).is_empty() && !self.currencies().is_empty())
+    }
+
+    fn currencies(&self) -> Vec<&'static str> {
+        let of_name = |name: &String| {
+            let words = name.split(|character: char| !character.is_alphanumeric());
+            let whole = codes(name);
+            if whole.is_empty() { words.flat_map(codes).collect() } else { whole }
+        };
+        self.names.iter().flat_map(of_name).collect()
+    }
+}
+
+/// Whether the heading or the values of a column show that it has units.
+pub(super) fn has_units(heading: &str, values: &[&str]) -> bool {
+    let filled: Vec<&str> = values.iter().copied().filter(|value| !value.is_empty()).collect();
+    let words = words(heading);
+    let is_currency_name =
+        |word: &String| CURRENCY_NAMES.split_whitespace().any(|known| word.contains(known));
+    let is_plain = words
+        .iter()
+        .all(|word| is_currency_name(word) || lists(ASSET_NAMES, word) || lists(FILLERS, word));
+    // `Amount in local currency` has numbers, and `unit` may be a flat.
+    let has_numbers = filled.iter().all(|value| is_number(value));
+    let is_named = match words.iter().any(is_currency_name) {
+        true => !has_numbers || (is_plain && !words.iter().any(|word| word == "amount")),
+        false if words == ["unit"] => !filled.iter().all(|value| value.contains(char::is_numeric)),
+        false => is_plain && words.iter().any(|word| lists(ASSET_NAMES, word)),
+    };
+    let is_unit = |value: &&&str| {
+        let lower = value.to_lowercase();
+        !codes(value).is_empty() || lists(SMALL_UNITS, &lower) || lists(LARGE_UNITS, &lower)
+    };
+    let distinct: BTreeSet<&str> = filled.iter().copied().collect();
+    let units: Vec<&&str> = distinct.iter().filter(is_unit).collect();
+    let is_evident = units.iter().any(|value| !lists(ALSO_WORDS, &value.to_lowercase()));
+    !filled.is_empty() && (is_named || (is_evident && 2 * units.len() >= distinct.len()))
+}
+
+/// Gives the currencies that stand in the amounts, in their formats or in their heading a column of their own, and
+/// returns its index. With `--number` the amounts lose them.
+pub(super) fn add_column_for_amounts(table: &mut Table, options: &Options) -> Option<usize> {
+    let at = position(table, options.amount.as_ref()?).ok()?;
+    let is_number = options.number.iter().any(|name| position(table, name) == Ok(at));
+    let of_heading = unit_in_heading(&table.names[at]);
+    let added = table.names.len();
+    let mut has_any = false;
+    for row in &mut table.grid.rows {
+        let (own, number) = currencies::split(row.cell(at)).unzip();
+        let shown = || table.grid.currencies.get(&(row.number, at)).cloned();
+        let Some(unit) = own.or_else(shown).or_else(|| of_heading.clone()) else { continue };
+        // `€` in a cell does not say that a column of cents has euros.
+        let unit = of_heading.clone().filter(|unit| codes(unit).is_empty()).unwrap_or(unit);
+        row.set(added, Cell::Text(unit, Origin::Plain));
+        if let Some(number) = number.filter(|_| is_number) {
+            row.set(at, Cell::Text(number, Origin::Plain));
+        }
+        has_any = true;
+    }
+    has_any.then(|| {
+        table.names.push(OF_AMOUNTS.to_owned());
+        added
+    })
+}
+
+/// The unit in a heading such as `amount (JPY)`, `Betrag in €` or `amount_cents`.
+fn unit_in_heading(heading: &str) -> Option<String> {
+    let is_scale = |word: &String| lists(SMALL_UNITS, word) || lists(LARGE_UNITS, word);
+    let words = words(heading);
+    let mut parts = heading
+        .split(|character: char| character.is_whitespace() || "()[]_-/,.:".contains(character));
+    let written = parts.rfind(|part| !codes(part).is_empty() && part.to_uppercase() == *part);
+    // `All fees` names no currency.
+    let last = words.last().filter(|word| words.len() > 1 && !codes(word).is_empty());
+    let scale = words.iter().find(|word| is_scale(word)).cloned();
+    scale.or(written.map(str::to_owned)).or(last.map(|word| word.to_uppercase()))
+}
