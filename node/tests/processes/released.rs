@@ -292,6 +292,21 @@ fn protocol_4_upgrades_and_its_records_then_take_a_new_column() {
     federation.nothing_alarming();
 }
 
+/// The table that the released program has paid is paid in no spelling again.
+fn wages_stay_paid(shell: &Shell) {
+    let flags =
+        format!("--key keys/bank.key --asset wage --profile profile.toml --url {}", shell.url);
+    let rows = shell.values(&words(&format!("asset pay wages.csv {flags}")));
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| text(row, "status"))), ["paid_earlier"; 3]);
+    let wages = fs::read_to_string(shell.home.join("wages.csv")).unwrap();
+    for (paid, saved, row) in [("2027-01", "Jan-27", 2), ("INV–77", "INV-77", 3), ("0042", "42", 4)]
+    {
+        fs::write(shell.home.join("saved.csv"), wages.replace(paid, saved)).unwrap();
+        let said = shell.fails(1, &words(&format!("asset pay saved.csv {flags}")));
+        assert!(said.contains(&format!("--skip {row}")), "{said}");
+    }
+}
+
 /// `e2e/suites/gateway/test_keys.py` repeats the requests to its gateway.
 #[test]
 fn protocol_5_opens_whole_and_gives_its_answers() {
@@ -312,6 +327,7 @@ fn protocol_5_opens_whole_and_gives_its_answers() {
     }
     shell.says(&words("verify receipt receipt-6.json --digest digest.txt --trust genesis.json"));
     shell.says(&words("verify digest digest-early.txt --trust genesis.json"));
+    wages_stay_paid(&shell);
     federation.each_commits();
     federation.nothing_alarming();
 }

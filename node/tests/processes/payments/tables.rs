@@ -6,7 +6,7 @@ use std::{
     io::{BufRead, BufReader},
 };
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Bank;
 
@@ -89,6 +89,70 @@ fn a_table_is_checked_whole_before_any_row_is_paid() {
     bank.write_table("reference\tamount\trecipient\n009\t74\t@D\n008\t12.5\t@B\n");
     assert_eq!(statuses(&bank.shell.values(&pay)), ["paid", "paid_earlier"]);
     assert_eq!(bank.balances(asset), [0, 2500, 0, 7500]);
+}
+
+#[test]
+fn a_table_is_reviewed_and_paid_in_its_own_assets() {
+    let bank = Bank::open(4, "pay-review", 1);
+    let [eur, jpy] = [("eur", 2), ("jpy", 0)].map(|(class, decimals)| {
+        let rules = format!("--decimals {decimals} --authority @A");
+        bank.run(&format!("class create {class} --key a.key {rules}")).unwrap();
+        let create = format!("asset create --key a.key --class {class} --data {{}} --amount 100");
+        bank.run(&create).unwrap()["asset_id"].as_str().unwrap().to_owned()
+    });
+    let line = |flags: &str| bank.words(&format!("asset pay pay.csv --key a.key {flags}"));
+    let pay =
+        |flags: &str| bank.shell.values(&Vec::from_iter(line(flags).iter().map(String::as_str)));
+    let stops = |table: &str, flags: &str, why: &str| {
+        bank.write_table(table);
+        let said = bank.shell.fails(1, &Vec::from_iter(line(flags).iter().map(String::as_str)));
+        assert!(said.contains(why), "{table}: {said}");
+    };
+
+    let mixed = "recipient,amount,currency,reference\n@B,10,EUR,2027-01\n@C,50,JPY,C-2\n";
+    stops(mixed, "--asset eur", "several currencies");
+    stops(&mixed.replace(",50,", ",101,"), "--asset-column currency", "1 too little of jpy");
+    let cut = "recipient,reference,amount,note\n@B,A-1,1,250.00\n@C,A-2,20.00\n";
+    stops(cut, "--asset eur", "the rest of the amount");
+    let off_curve = "8opHzTAnfzRpPEx21XtnrVTX28YQuCpAjcn1PczScKh";
+    stops(
+        &mixed.replace("@C", off_curve),
+        "--asset-column currency --dry-run",
+        "row 3: the recipient",
+    );
+    assert_eq!(bank.balances(&eur), [10_000, 0, 0, 0]);
+
+    bank.write_table(mixed);
+    assert_eq!(statuses(&pay("--asset eur --only currency=EUR")), ["paid"]);
+    let rows = pay("--asset-column currency");
+    assert_eq!(statuses(&rows), ["paid_earlier", "paid"]);
+    assert_eq!((&rows[1]["recipient"], &rows[1]["asset_id"]), (&json!(bank.keys[2]), &json!(jpy)));
+    assert_eq!(rows[0]["total"], json!({ "to_pay": "0.00", "paid_earlier": "10.00" }));
+    stops(
+        &mixed.replace("2027-01", "Jan-27"),
+        "--asset-column currency",
+        "a changed form of \"2027-01\"",
+    );
+    bank.write_table(&mixed.replace("2027-01", "Feb-27"));
+    assert_eq!(statuses(&pay("--asset-column currency")), ["paid", "paid_earlier"]);
+
+    bank.write_table("recipient,amount\n@D,2\n@D,1\n@B+@C,4\n");
+    assert_eq!(statuses(&pay("--asset eur --batch bonus")), ["paid"; 3]);
+    bank.write_table("recipient,amount\n@C,5\n@D,1\n@D,2\n");
+    let statuses_now = pay("--asset eur --batch bonus");
+    assert_eq!(statuses(&statuses_now), ["paid", "paid_earlier", "paid_earlier"]);
+    stops(
+        "recipient,amount\n@D,1\n@D,3\n",
+        "--asset eur --batch bonus",
+        "row 3: this batch has paid",
+    );
+    assert_eq!(
+        (bank.balances(&eur), bank.balances(&jpy)),
+        ([6800, 2000, 500, 300], [50, 0, 50, 0])
+    );
+
+    bank.run(&format!("authority freeze --asset {jpy} --key a.key --reason audit")).unwrap();
+    stops("recipient,amount\n@D,1\n", "--asset jpy --batch late --dry-run", "jpy is frozen");
 }
 
 #[test]

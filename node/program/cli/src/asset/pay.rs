@@ -1,21 +1,28 @@
 //! `cairn asset pay`: one payment for each row of a table.
 //!
-//! The reference of a row is its idempotency key. So the ledger knows which rows are paid, and the command keeps
-//! no file of its own.
+//! Each row has an idempotency key, which is made from its reference or from the name of its batch. So the ledger
+//! knows which rows are paid, and the command keeps no file of its own. `review` decides what is due, and `payer`
+//! reads the ledger and pays.
 
+mod batch;
+mod payer;
+mod references;
+mod review;
 mod rows;
+#[cfg(test)]
+mod tests;
 
 use std::path::PathBuf;
 
-use cairn_base::exit::Failure;
-use cairn_client::{
-    Client, Decimals, Error, PaymentError, PublicKey, Seals, SigningKey, TransactionId, Transfer,
-    api::Report, seal::free_form,
-};
-use cairn_tables::{Options, named_rows};
+use cairn_base::{clock, exit::Failure};
+use cairn_tables::{Options, RowRange, named_rows};
 use clap::Args;
 
-use self::rows::{Payment, Status};
+use self::{
+    payer::Payer,
+    review::{Request, Review},
+    rows::{Lines, Status},
+};
 use super::{
     Merges, signers,
     table::{self, Faults, ReadingFlags},
@@ -23,14 +30,13 @@ use super::{
 use crate::{
     console::{
         interrupt::Interrupt,
-        print::{Printed, Rows},
+        print::{Printed, harmless},
         progress::Progress,
     },
     context::{
         Context,
-        client::failure,
         ledgers::Ledgers,
-        names::{self, AssetName},
+        names::AssetName,
         profile::{Connection, Signer},
         seals::SealFlags,
     },
@@ -39,6 +45,8 @@ use crate::{
 /// How many rows are paid between two looks at Ctrl-C.
 const WINDOW: usize = 500;
 
+const MEAN_YEAR_MS: u64 = 31_556_952_000;
+
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// The file with the table
@@ -46,8 +54,11 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     signer: Signer,
     /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
-    #[arg(long)]
-    asset: AssetName,
+    #[arg(long, required_unless_present = "asset_column")]
+    asset: Option<AssetName>,
+    /// The column with the asset of each row, in place of --asset
+    #[arg(long, value_name = "COLUMN", conflicts_with = "asset", allow_hyphen_values = true)]
+    asset_column: Option<String>,
     /// The column with each recipient: a key, a name of the profile, KEY+KEY or '2 of KEY,KEY,KEY'
     #[arg(long, value_name = "COLUMN", default_value = "recipient", allow_hyphen_values = true)]
     recipient_column: String,
@@ -57,6 +68,15 @@ pub(crate) struct Arguments {
     /// The column with a text that no other payment of yours has, such as an invoice number
     #[arg(long, value_name = "COLUMN", default_value = "reference", allow_hyphen_values = true)]
     reference_column: String,
+    /// Pay a file without references: each row once under this name, such as wages-2027-01
+    #[arg(long, value_name = "NAME", conflicts_with = "reference_column", value_parser = batch::name)]
+    batch: Option<String>,
+    /// Pay only the rows with this value in a column; repeat it for further values or columns
+    #[arg(long, value_name = "COLUMN=VALUE", allow_hyphen_values = true)]
+    only: Vec<String>,
+    /// Pay these rows, also if they look like changed forms of paid ones
+    #[arg(long, value_name = "ROWS", value_delimiter = ',')]
+    new: Vec<RowRange>,
     #[command(flatten)]
     reading: ReadingFlags,
     #[command(flatten)]
@@ -70,258 +90,96 @@ pub(crate) struct Arguments {
     connection: Connection,
 }
 
-/// Who pays what, and where.
-struct Account<'a> {
-    /// The ledger; of shards the asset's home, which has all its payments with idempotency keys.
-    client: Client,
-    asset: TransactionId,
-    decimals: Decimals,
-    keys: Vec<&'a SigningKey>,
-    owners: Vec<PublicKey>,
+impl Arguments {
+    fn options(&self) -> Options {
+        Options {
+            owner: Some(self.recipient_column.clone()),
+            amount: Some(self.amount_column.clone()),
+            reference: self.batch.is_none().then(|| self.reference_column.clone()),
+            batch: self.batch.clone(),
+            asset: self.asset_column.clone(),
+            only: self.only.clone(),
+            ..self.reading.options()
+        }
+    }
+
+    fn request(&self, year: i16) -> Request<'_> {
+        Request {
+            file: &self.file,
+            asset: self.asset.as_ref(),
+            is_batch: self.batch.is_some(),
+            chooses_rows: !self.only.is_empty(),
+            new: &self.new,
+            year,
+        }
+    }
 }
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
-    let options = Options {
-        owner: Some(arguments.recipient_column.clone()),
-        amount: Some(arguments.amount_column.clone()),
-        reference: Some(arguments.reference_column.clone()),
-        ..arguments.reading.options()
-    };
-    let plan = table::read(&arguments.file, &options)?;
+    let plan = table::read(&arguments.file, &arguments.options())?;
     let keys = signers(&arguments.signer, context)?;
-    let account = Account::open(arguments, &keys, context)?;
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
+    let mut payer =
+        Payer::new(ledgers, &keys, arguments.sealed.seals()?, arguments.merges.metadata()?);
 
-    let seals = arguments.sealed.seals()?;
-    let template = Transfer::of(account.asset)
-        .seals(seals.clone())
-        .merge_metadata(arguments.merges.metadata()?);
+    let year = 1970 + (clock::unix_ms() / MEAN_YEAR_MS) as i16;
     let mut faults = Faults::default();
-    let mut payments = rows::parse(&plan, &template, account.decimals, &mut faults);
-    account.mark_paid(&mut payments, &mut faults)?;
-    account.check_metadata(&payments, &seals, &mut faults)?;
+    let mut review = Review::of(&plan, &arguments.request(year), &mut payer, &mut faults)?;
+    for asset in &review.assets {
+        payer.check_rules(asset, &review.due_in(asset), &mut faults)?;
+    }
     faults.check(&arguments.file)?;
 
+    review.warnings.iter().for_each(|warning| note!("warning: {}", harmless(warning)));
     if let Some(header) = &plan.header {
         note!("{header}");
     }
-    note!("{}", account.summary(&payments, &arguments.asset));
-    account.check_balance(&payments)?;
+    review.assets.iter().for_each(|asset| note!("{}", harmless(&review.summary(asset))));
+    for asset in &review.assets {
+        payer.check_balance(asset, &review.due_in(asset))?;
+    }
+    let mut lines = Lines::new(context.output, &review, arguments.asset_column.is_some());
     if arguments.dry_run {
-        let lines = payments.iter().map(|it| it.line(account.decimals));
-        Rows::new(context.output, &rows::HEAD).print(lines.collect())?;
+        lines.print(&review.payments)?;
     } else {
-        account.pay(&mut payments, &template, context)?;
+        pay(&mut review, &payer, &mut lines)?;
     }
     Ok(Printed::nothing())
 }
 
-impl<'a> Account<'a> {
-    fn open(
-        arguments: &Arguments,
-        keys: &'a [SigningKey],
-        context: &Context,
-    ) -> Result<Self, Failure> {
-        let ledgers = Ledgers::open(&arguments.connection, context)?;
-        let mut asset = ledgers.resolve(&arguments.asset)?;
-        let decimals = ledgers.decimals(&asset)?;
-        let mut client = ledgers.first()?.library().clone();
-        if let Some(shards) = client.shards() {
-            client = shards.home(&asset).map_err(failure)?.clone();
-            asset = shards.id_on(&client, &asset).map_err(failure)?;
+/// Pays the rows that are due, and prints all. A refused row does not stop the others.
+fn pay(review: &mut Review, payer: &Payer<'_>, lines: &mut Lines) -> Result<(), Failure> {
+    let interrupt = Interrupt::listen_while_sending()?;
+    let progress = Progress::items("paying", review.payments.len() as u64);
+    let mut done = 0;
+    let stop = |failure: Failure| Failure {
+        message: format!("{failure}; the same command continues, and pays no row twice"),
+        ..failure
+    };
+    for window in review.payments.chunks_mut(WINDOW) {
+        interrupt.check().map_err(stop)?;
+        let outcome = review.assets.iter().try_for_each(|asset| payer.pay(asset, window));
+        done += window.len() as u64;
+        progress.at(done);
+        let has_reader = lines.print(window);
+        outcome.map_err(stop)?;
+        if !has_reader.map_err(stop)? {
+            let closed = format!("the output was closed after {done} rows");
+            return Err(stop(Failure::general(closed)));
         }
-        let owners = keys.iter().map(SigningKey::public).collect();
-        Ok(Self { client, asset, decimals, keys: keys.iter().collect(), owners })
     }
-
-    /// Finds the rows that the ledger has paid, and compares them with their payments.
-    fn mark_paid(&self, payments: &mut [Payment], faults: &mut Faults) -> Result<(), Failure> {
-        let respelled: Vec<&mut Payment> =
-            payments.iter_mut().filter(|it| it.reference != it.idempotency_key).collect();
-        let reports = self.look_up(respelled.iter().map(|it| &it.reference))?;
-        for (payment, report) in respelled.into_iter().zip(reports) {
-            if report.is_some() {
-                payment.use_reference_as_key();
-            }
+    progress.done();
+    for asset in &review.assets {
+        let total = review.total(asset, Status::Paid);
+        match review.assets.len() {
+            1 => note!("paid: {total}"),
+            _ => note!("paid: {total}, of {}", harmless(asset.name())),
         }
-        let reports = self.look_up(payments.iter().map(|it| &it.idempotency_key))?;
-        let progress = Progress::items("checking", payments.len() as u64).alone();
-        for (at, (payment, report)) in payments.iter_mut().zip(reports).enumerate() {
-            progress.at(at as u64);
-            let Some(report) = report else { continue };
-            // This sends nothing, and fails if the earlier transaction is another payment.
-            match self.client.sign_transfer(&payment.transfer, &self.keys) {
-                Ok(signed) if !signed.is_committed => continue,
-                Ok(_) => {}
-                Err(Error::Payment(cause)) => faults.add(payment.row, rows::conflict(*cause)),
-                Err(error) => return Err(failure(error)),
-            }
-            payment.status = Status::PaidEarlier;
-            payment.id = report.id;
-            payment.height = report.height;
-        }
-        Ok(())
     }
-
-    fn look_up<'t>(
-        &self,
-        idempotency_keys: impl Iterator<Item = &'t String>,
-    ) -> Result<Vec<Option<Report>>, Failure> {
-        let texts: Vec<&str> = idempotency_keys.map(String::as_str).collect();
-        self.client.find_idempotency_keys(self.owners[0], &texts).map_err(failure)
+    let refused = review.payments.iter().filter(|payment| payment.status == Status::Refused);
+    let refused: Vec<u64> = refused.map(|payment| payment.row).collect();
+    if refused.is_empty() {
+        return Ok(());
     }
-
-    /// Checks the metadata of the rows that are due against the class, and that it can be sealed.
-    fn check_metadata(
-        &self,
-        payments: &[Payment],
-        seals: &Seals,
-        faults: &mut Faults,
-    ) -> Result<(), Failure> {
-        let class = self.client.class_of_asset(&self.asset).map_err(failure)?;
-        let schema = class.as_ref().and_then(|it| it.metadata_schema.as_ref());
-        let mut contents = Vec::new();
-        for payment in payments.iter().filter(|it| it.status == Status::Due) {
-            contents.push(free_form("null", &payment.metadata));
-            if let Err(why) = table::check_schema(schema, &payment.metadata, "metadata") {
-                let remedy = "--field COLUMN=PATH adds a field, and --field COLUMN= leaves it out";
-                faults.add(payment.row, format!("{why}; {remedy}"));
-            }
-        }
-        if !contents.is_empty() {
-            self.client.protection(&contents, class.as_ref(), seals).map_err(failure)?;
-        }
-        Ok(())
-    }
-
-    fn summary(&self, payments: &[Payment], asset: &AssetName) -> String {
-        let describe = |status| {
-            let count = payments.iter().filter(|it| it.status == status).count();
-            let total = self.decimals.text(rows::total(payments, status));
-            format!("{total} in {count} {}", if count == 1 { "row" } else { "rows" })
-        };
-        let due = format!("to pay: {}, of {asset}", describe(Status::Due));
-        if payments.iter().all(|it| it.status == Status::Due) {
-            return due;
-        }
-        format!("{due}; paid earlier: {}", describe(Status::PaidEarlier))
-    }
-
-    fn check_balance(&self, payments: &[Payment]) -> Result<(), Failure> {
-        let spendable = self.spendable()?;
-        if spendable >= rows::total(payments, Status::Due) {
-            return Ok(());
-        }
-        // Another run may have paid some of these rows since they were looked up.
-        let due: Vec<&Payment> = payments.iter().filter(|it| it.status == Status::Due).collect();
-        let reports = self.look_up(due.iter().map(|it| &it.idempotency_key))?;
-        let unpaid = due.iter().zip(reports).filter(|(_, report)| report.is_none());
-        let needed: u128 = unpaid.map(|(payment, _)| u128::from(payment.amount)).sum();
-        if spendable >= needed {
-            return Ok(());
-        }
-        Err(Failure::general(format!(
-            "{} can spend {}, which is {} too little; nothing was paid",
-            names::shown(&self.owners[0]),
-            self.decimals.text(spendable),
-            self.decimals.text(needed - spendable),
-        )))
-    }
-
-    fn spendable(&self) -> Result<u128, Failure> {
-        let Some(shards) = self.client.shards() else {
-            return self
-                .client
-                .spendable(&self.owners, &self.asset)
-                .map(u128::from)
-                .map_err(failure);
-        };
-        let on_shard =
-            |shard: &Client| shard.spendable(&self.owners, &shards.id_on(shard, &self.asset)?);
-        let amounts = shards.each(on_shard).map_err(failure)?;
-        Ok(amounts.iter().map(|it| u128::from(it.value)).sum())
-    }
-
-    /// Pays the rows that are due, and prints all. A refused row does not stop the others.
-    fn pay(
-        &self,
-        payments: &mut [Payment],
-        template: &Transfer,
-        context: &Context,
-    ) -> Result<(), Failure> {
-        let interrupt = Interrupt::listen_while_sending()?;
-        let progress = Progress::items("paying", payments.len() as u64);
-        let mut output = Rows::new(context.output, &rows::HEAD);
-        let mut done = 0;
-        let stop = |failure: Failure| Failure {
-            message: format!("{failure}; the same command continues, and pays no row twice"),
-            ..failure
-        };
-        for window in payments.chunks_mut(WINDOW) {
-            interrupt.check().map_err(stop)?;
-            let outcome = self.pay_window(window, template);
-            done += window.len() as u64;
-            progress.at(done);
-            let has_reader = output.print(window.iter().map(|it| it.line(self.decimals)).collect());
-            outcome.map_err(stop)?;
-            if !has_reader.map_err(stop)? {
-                let closed = format!("the output was closed after {done} rows");
-                return Err(stop(Failure::general(closed)));
-            }
-        }
-        progress.done();
-        note!("paid: {}", self.decimals.text(rows::total(payments, Status::Paid)));
-        let refused = payments.iter().filter(|it| it.status == Status::Refused);
-        let refused: Vec<u64> = refused.map(|it| it.row).collect();
-        if refused.is_empty() {
-            return Ok(());
-        }
-        Err(stop(Failure::general(format!("{}: refused", named_rows(&refused)))))
-    }
-
-    /// Fails with the first error that is no refusal of a row.
-    fn pay_window(&self, window: &mut [Payment], template: &Transfer) -> Result<(), Failure> {
-        self.gather(rows::total(window, Status::Due), template)?;
-        let due: Vec<&mut Payment> =
-            window.iter_mut().filter(|it| it.status == Status::Due).collect();
-        let transfers: Vec<Transfer> = due.iter().map(|it| it.transfer.clone()).collect();
-        let outcomes = self.client.transfer_each(&transfers, &self.keys);
-        let mut first_error = None;
-        for (payment, outcome) in due.into_iter().zip(outcomes) {
-            match outcome {
-                Ok(sent) => {
-                    payment.status =
-                        if sent.resubmitted { Status::PaidEarlier } else { Status::Paid };
-                    payment.id = Some(sent.id);
-                    payment.height = sent.height;
-                }
-                Err(error) if refuses_row(&error) => {
-                    payment.status = Status::Refused;
-                    payment.reason = Some(failure(error).message);
-                }
-                Err(error) => {
-                    if matches!(error, Error::OutcomeUnknown { .. }) {
-                        payment.status = Status::Unknown;
-                    }
-                    first_error.get_or_insert(error);
-                }
-            }
-        }
-        first_error.map_or(Ok(()), |error| Err(failure(error)))
-    }
-
-    /// On shards, moves to the home what the payer lacks there.
-    fn gather(&self, amount: u128, template: &Transfer) -> Result<(), Failure> {
-        let Some(shards) = self.client.shards().filter(|_| amount > 0) else { return Ok(()) };
-        let whole = template.clone().to(self.owners[0], amount.try_into().unwrap_or(u64::MAX));
-        shards.gather(&whole, &self.client, &self.owners, &self.keys).map(drop).map_err(failure)
-    }
-}
-
-/// Whether other rows can be paid after this error.
-fn refuses_row(error: &Error) -> bool {
-    match error {
-        Error::Rejected(answer) => !matches!(answer.status, 401 | 403 | 408 | 429),
-        Error::Payment(cause) => matches!(**cause, PaymentError::IdempotencyKeyUsed { .. }),
-        _ => false,
-    }
+    Err(stop(Failure::general(format!("{}: refused", named_rows(&refused)))))
 }

@@ -1,31 +1,47 @@
 //! The payment of each row, and its line in the output.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, rc::Rc};
 
-use cairn_client::{Decimals, Difference, Height, PaymentError, TransactionId, Transfer};
-use cairn_tables::{Asset, Plan};
-use serde_json::json;
+use cairn_base::exit::Failure;
+use cairn_client::{Condition, Difference, Height, TransactionId, ledger::signature::is_sound};
+use cairn_tables::references;
+use serde_json::{Value, json};
 
+use super::review::{Asset, Committed, Review};
 use crate::{
-    asset::{
-        recipient::Recipient,
-        table::{Faults, shares_in},
+    asset::{recipient::Recipient, show::signers_of, table::shares_in},
+    console::{
+        Output,
+        print::{Row, Rows, harmless},
     },
-    console::print::{Row, harmless},
-    context::client::failure,
+    context::names,
 };
 
-pub(super) const HEAD: [&str; 7] =
-    ["row", "reference", "amount", "status", "transaction", "block", "reason"];
+const HEAD: [&str; 9] = [
+    "row",
+    "reference",
+    "amount",
+    "asset",
+    "status",
+    "recipient",
+    "transaction",
+    "block",
+    "reason",
+];
+
+/// The index in [`HEAD`] of the column that only `--asset-column` shows.
+const ASSET_COLUMN: usize = 3;
 
 /// What a row asks for, and what has become of it.
 pub(super) struct Payment {
     pub(super) row: u64,
     pub(super) reference: String,
-    pub(super) idempotency_key: String,
+    /// Its idempotency key.
+    pub(super) key: String,
+    pub(super) recipient: Condition,
+    pub(super) asset: Rc<Asset>,
     pub(super) amount: u64,
     pub(super) metadata: String,
-    pub(super) transfer: Transfer,
     pub(super) status: Status,
     pub(super) id: Option<TransactionId>,
     pub(super) height: Option<Height>,
@@ -42,86 +58,53 @@ pub(super) enum Status {
     Unknown,
 }
 
-/// The payments of the valid rows, made from a transfer without recipients. The others are added to `faults`.
-pub(super) fn parse(
-    plan: &Plan,
-    template: &Transfer,
-    decimals: Decimals,
-    faults: &mut Faults,
-) -> Vec<Payment> {
-    let mut first_rows = HashMap::new();
-    let mut payments = Vec::with_capacity(plan.assets.len());
-    for row in &plan.assets {
-        let payment = match Payment::of(row, template, decimals) {
-            Ok(payment) => payment,
-            Err(why) => {
-                faults.add(row.row, why);
-                continue;
-            }
-        };
-        let first = *first_rows.entry(payment.idempotency_key.clone()).or_insert(row.row);
-        if first == row.row {
-            payments.push(payment);
-        } else {
-            let remedy = "each payment needs its own, such as an invoice number";
-            faults.add(row.row, format!("the reference is that of row {first}: {remedy}"));
-        }
-    }
-    payments
+/// Prints the payments.
+pub(super) struct Lines {
+    rows: Rows,
+    shows_assets: bool,
+    /// The totals of each asset before anything is paid.
+    totals: HashMap<TransactionId, Value>,
 }
 
-/// The sum of the rows with a status.
-pub(super) fn total(payments: &[Payment], status: Status) -> u128 {
-    payments.iter().filter(|it| it.status == status).map(|it| u128::from(it.amount)).sum()
-}
-
-/// What is wrong with a row whose reference the ledger has.
-pub(super) fn conflict(cause: PaymentError) -> String {
-    match cause {
-        PaymentError::IdempotencyKeyUsed { difference: Difference::Metadata, .. } => {
-            "this is paid already, but with other metadata, such as another spelling of the reference"
-                .to_owned()
-        }
-        PaymentError::IdempotencyKeyUsed { id, difference } => format!(
-            "the reference was paid by transaction {id}, which has {difference}; a further payment needs a new reference"
-        ),
-        other => failure(other.into()).message,
+/// What is wrong with a row that differs from the transaction of its idempotency key.
+pub(super) fn conflict(id: TransactionId, difference: Difference) -> String {
+    if difference == Difference::Metadata {
+        return "this is paid already, but with other metadata, such as another spelling of the reference"
+            .to_owned();
     }
-}
-
-/// A spreadsheet that saves `007` as `7`, or a person who retypes `inv-7`, must not cause a second payment.
-fn idempotency_key(reference: &str) -> String {
-    let words: Vec<&str> = reference.split_whitespace().collect();
-    let text = words.join(" ").to_uppercase();
-    if text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return format!("{:0>1}", text.trim_start_matches('0'));
-    }
-    text
+    format!(
+        "the reference was paid by transaction {id}, which has {difference}; a further payment needs a new reference"
+    )
 }
 
 impl Payment {
-    fn of(row: &Asset, template: &Transfer, decimals: Decimals) -> Result<Self, String> {
+    pub(super) fn of(row: &cairn_tables::Asset, asset: Rc<Asset>) -> Result<Self, String> {
         let recipient = row.owner.as_deref().ok_or("there is no recipient")?;
         let recipient = Recipient::without_amount(recipient)
-            .map_err(|why| format!("the recipient is invalid: {why}"))?;
-        let amount = shares_in(row.amount.as_deref().ok_or("there is no amount")?, decimals)?;
-        let reference = row.reference.clone().filter(|it| !it.trim().is_empty());
+            .map_err(|why| format!("the recipient is invalid: {why}"))?
+            .condition;
+        if let Some(key) = recipient.keys().iter().find(|key| !is_sound(key)) {
+            return Err(format!(
+                "the recipient is invalid: {key} is no key that anybody can own, so it is mistyped"
+            ));
+        }
+        let amount = row.amount.as_deref().ok_or("there is no amount")?;
+        if amount.parse() == Ok(0.0) {
+            return Err("the amount is 0, so there is nothing to pay".to_owned());
+        }
+        let amount = shares_in(amount, asset.decimals)?;
+        let reference = row.reference.clone().filter(|reference| !reference.trim().is_empty());
         let reference = reference.ok_or("there is no reference")?;
-        let idempotency_key = idempotency_key(&reference);
         // The format has no empty metadata.
         let metadata = if row.data == "{}" { "null" } else { &row.data };
-        let transfer = template
-            .clone()
-            .share(recipient.share(amount))
-            .metadata(metadata)
-            .idempotency_key(&idempotency_key);
         Ok(Self {
             row: row.row,
+            key: references::key(&reference),
             reference,
-            idempotency_key,
+            recipient,
+            asset,
             amount,
             metadata: metadata.to_owned(),
-            transfer,
             status: Status::Due,
             id: None,
             height: None,
@@ -129,52 +112,73 @@ impl Payment {
         })
     }
 
-    /// Takes the reference as it is written, with which another program has paid.
-    pub(super) fn use_reference_as_key(&mut self) {
-        self.idempotency_key.clone_from(&self.reference);
-        self.transfer = self.transfer.clone().idempotency_key(&self.reference);
+    pub(super) fn mark_paid_earlier(&mut self, committed: Committed) {
+        self.status = Status::PaidEarlier;
+        self.id = Some(committed.id);
+        self.height = committed.height;
+    }
+}
+
+impl Lines {
+    pub(super) fn new(output: Output, review: &Review, shows_assets: bool) -> Self {
+        let mut head = HEAD.to_vec();
+        if !shows_assets {
+            head.remove(ASSET_COLUMN);
+        }
+        let total = |asset: &Rc<Asset>| {
+            let to_pay = review.total(asset, Status::Due);
+            let paid_earlier = review.total(asset, Status::PaidEarlier);
+            (asset.id, json!({ "to_pay": to_pay, "paid_earlier": paid_earlier }))
+        };
+        let totals = review.assets.iter().map(total).collect();
+        Self { rows: Rows::new(output, &head), shows_assets, totals }
     }
 
-    pub(super) fn line(&self, decimals: Decimals) -> Row {
-        let status = match self.status {
+    /// Returns false if the reader of the output has closed it.
+    pub(super) fn print(&mut self, payments: &[Payment]) -> Result<bool, Failure> {
+        let lines = payments.iter().map(|payment| self.line(payment)).collect();
+        self.rows.print(lines)
+    }
+
+    fn line(&self, payment: &Payment) -> Row {
+        let status = match payment.status {
             Status::Due => "due",
             Status::Paid => "paid",
             Status::PaidEarlier => "paid_earlier",
             Status::Refused => "refused",
             Status::Unknown => "unknown",
         };
-        let amount = decimals.text(self.amount);
+        let amount = payment.asset.decimals.text(payment.amount);
         let json = json!({
-            "row": self.row,
-            "reference": self.reference,
+            "row": payment.row,
+            "reference": payment.reference,
+            "recipient": signers_of(&payment.recipient),
             "amount": amount,
+            "asset_id": payment.asset.id,
             "status": status,
-            "id": self.id,
-            "height": self.height,
-            "reason": self.reason,
+            "id": payment.id,
+            "height": payment.height,
+            "reason": payment.reason,
+            "total": self.totals[&payment.asset.id],
         });
-        let cells = vec![
-            self.row.to_string(),
-            harmless(&self.reference),
+        let recipient = match &payment.recipient {
+            Condition::Ed25519(key) => names::shown(key),
+            joint @ Condition::Threshold { .. } => signers_of(joint),
+        };
+        let mut cells = vec![
+            payment.row.to_string(),
+            harmless(&payment.reference),
             amount,
+            harmless(payment.asset.name()),
             status.replace('_', " "),
-            self.id.map_or("-".to_owned(), |id| id.to_string()),
-            self.height.map_or("-".to_owned(), |height| height.to_string()),
-            self.reason.as_deref().map(harmless).unwrap_or_default(),
+            recipient,
+            payment.id.map_or("-".to_owned(), |id| id.to_string()),
+            payment.height.map_or("-".to_owned(), |height| height.to_string()),
+            payment.reason.as_deref().map(harmless).unwrap_or_default(),
         ];
-        Row::line(cells, &json)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn spellings_of_one_reference_have_one_idempotency_key() {
-        for (one, other) in [("007", "7"), ("00", "0"), ("inv\u{a0} 7", "INV 7")] {
-            assert_eq!(idempotency_key(one), other);
+        if !self.shows_assets {
+            cells.remove(ASSET_COLUMN);
         }
-        assert_ne!(idempotency_key("07-1"), idempotency_key("7-1"));
+        Row::line(cells, &json)
     }
 }

@@ -1,0 +1,258 @@
+//! The payer's side of the ledger: it answers the review's questions, and pays.
+
+use std::collections::HashMap;
+
+use cairn_base::{clock, exit::Failure};
+use cairn_client::{
+    Client, Error, PaymentError, PublicKey, Seals, Share, SigningKey, Subject, TransactionId,
+    Transfer, ledger::class::Class, seal::free_form,
+};
+use cairn_tables::json::Json;
+
+use super::{
+    review::{Asset, Committed, Ledger, Match, Paid},
+    rows::{Payment, Status},
+};
+use crate::{
+    asset::table::{self, Faults},
+    console::print::harmless,
+    context::{
+        client::failure,
+        ledgers::Ledgers,
+        names::{self, AssetName},
+    },
+};
+
+/// The fields of an asset's data by which a file may name it.
+const NAMING_FIELDS: [&str; 5] = ["name", "symbol", "ticker", "code", "currency"];
+
+pub(super) struct Payer<'a> {
+    ledgers: Ledgers,
+    keys: Vec<&'a SigningKey>,
+    owners: Vec<PublicKey>,
+    seals: Seals,
+    merge_metadata: String,
+    accounts: HashMap<TransactionId, Account>,
+}
+
+/// Where an asset is paid.
+struct Account {
+    /// The ledger; of shards the asset's home, which has all its payments with idempotency keys.
+    client: Client,
+    class: Option<Class>,
+    /// A transfer without recipients.
+    template: Transfer,
+}
+
+impl Ledger for Payer<'_> {
+    fn resolve(&self, name: &AssetName) -> Result<TransactionId, Failure> {
+        self.ledgers.resolve(name)
+    }
+
+    fn open(&mut self, mut id: TransactionId, name: &AssetName) -> Result<Asset, Failure> {
+        let decimals = self.ledgers.decimals(&id)?;
+        let mut client = self.ledgers.first()?.library().clone();
+        if let Some(shards) = client.shards() {
+            client = shards.home(&id).map_err(failure)?.clone();
+            id = shards.id_on(&client, &id).map_err(failure)?;
+        }
+        let class = client.class_of_asset(&id).map_err(failure)?;
+        let mut names = vec![name.to_string(), id.to_string()];
+        names.extend(class.as_ref().map(|class| class.name.clone()));
+        // The data may be pruned.
+        let data =
+            client.origin(&id).ok().and_then(|origin| Json::parse(origin.data.as_bytes()).ok());
+        let data = data.unwrap_or_default();
+        names.extend(
+            NAMING_FIELDS.iter().filter_map(|field| Some(data[*field].as_str()?.to_owned())),
+        );
+        let home = client.shard_name().map(str::to_owned);
+        let template =
+            Transfer::of(id).seals(self.seals.clone()).merge_metadata(&self.merge_metadata);
+        self.accounts.insert(id, Account { client, class, template });
+        Ok(Asset { id, home, decimals, names })
+    }
+
+    fn find(&self, asset: &Asset, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure> {
+        let client = &self.accounts[&asset.id].client;
+        let reports = client.find_idempotency_keys(self.owners[0], keys).map_err(failure)?;
+        let committed = reports.into_iter().map(|report| {
+            report.and_then(|report| Some(Committed { id: report.id?, height: report.height }))
+        });
+        Ok(committed.collect())
+    }
+
+    fn paid_by(&self, asset: &Asset, id: TransactionId) -> Result<Option<Paid>, Failure> {
+        let transaction = match self.accounts[&asset.id].client.transaction(&id) {
+            Err(error) if error.is_pruned() => return Ok(None),
+            found => found.map_err(failure)?,
+        };
+        Ok(transaction.outputs().first().map(|output| Paid {
+            asset: transaction.asset(),
+            recipient: output.condition.fingerprint(),
+            amount: output.amount,
+        }))
+    }
+
+    fn compare(&self, payment: &Payment) -> Result<Match, Failure> {
+        let account = &self.accounts[&payment.asset.id];
+        // This sends nothing, and fails if the earlier transaction is another payment.
+        let error = match account.client.sign_transfer(&account.transfer(payment), &self.keys) {
+            Ok(signed) if signed.is_committed => return Ok(Match::Equal),
+            Ok(_) => return Ok(Match::Unpaid),
+            Err(error) => error,
+        };
+        if let Error::Payment(cause) = &error
+            && let PaymentError::IdempotencyKeyUsed { difference, .. } = **cause
+        {
+            return Ok(Match::Differs(difference));
+        }
+        Err(failure(error))
+    }
+}
+
+impl<'a> Payer<'a> {
+    pub(super) fn new(
+        ledgers: Ledgers,
+        keys: &'a [SigningKey],
+        seals: Seals,
+        merge_metadata: String,
+    ) -> Self {
+        let owners = keys.iter().map(SigningKey::public).collect();
+        let keys = keys.iter().collect();
+        Self { ledgers, keys, owners, seals, merge_metadata, accounts: HashMap::new() }
+    }
+
+    /// Checks the due rows of an asset against its class, and that their metadata can be sealed.
+    pub(super) fn check_rules(
+        &self,
+        asset: &Asset,
+        due: &[&Payment],
+        faults: &mut Faults,
+    ) -> Result<(), Failure> {
+        if due.is_empty() {
+            return Ok(());
+        }
+        let Account { client, class, .. } = &self.accounts[&asset.id];
+        let schema = class.as_ref().and_then(|class| class.metadata_schema.as_ref());
+        let stop = self.stop(asset);
+        let mut contents = Vec::new();
+        for payment in due {
+            contents.push(free_form("null", &payment.metadata));
+            if let Err(why) = table::check_schema(schema, &payment.metadata, "metadata") {
+                let remedy = "--field COLUMN=PATH adds a field, and --field COLUMN= leaves it out";
+                faults.add(payment.row, format!("{why}; {remedy}"));
+            }
+            stop.iter().for_each(|why| faults.add(payment.row, why.clone()));
+        }
+        client.protection(&contents, class.as_ref(), &self.seals).map(drop).map_err(failure)
+    }
+
+    pub(super) fn check_balance(&self, asset: &Asset, due: &[&Payment]) -> Result<(), Failure> {
+        let spendable = self.spendable(asset)?;
+        if spendable >= due.iter().map(|payment| u128::from(payment.amount)).sum::<u128>() {
+            return Ok(());
+        }
+        // Another run may have paid some of these rows since they were looked up.
+        let found = self.find(asset, &Vec::from_iter(due.iter().map(|row| row.key.as_str())))?;
+        let unpaid = due.iter().zip(found).filter(|(_, committed)| committed.is_none());
+        let needed: u128 = unpaid.map(|(payment, _)| u128::from(payment.amount)).sum();
+        if spendable >= needed {
+            return Ok(());
+        }
+        Err(Failure::general(format!(
+            "{} can spend {}, which is {} too little of {}; nothing was paid",
+            names::shown(&self.owners[0]),
+            asset.decimals.text(spendable),
+            asset.decimals.text(needed - spendable),
+            harmless(asset.name()),
+        )))
+    }
+
+    /// Pays the due rows of an asset. Fails with the first error that is no refusal of a row.
+    pub(super) fn pay(&self, asset: &Asset, window: &mut [Payment]) -> Result<(), Failure> {
+        let account = &self.accounts[&asset.id];
+        let is_due = |row: &&mut Payment| row.asset.id == asset.id && row.status == Status::Due;
+        let due: Vec<&mut Payment> = window.iter_mut().filter(is_due).collect();
+        self.gather(account, due.iter().map(|payment| u128::from(payment.amount)).sum())?;
+        let transfers: Vec<Transfer> =
+            due.iter().map(|payment| account.transfer(payment)).collect();
+        let outcomes = account.client.transfer_each(&transfers, &self.keys);
+        let mut first_error = None;
+        for (payment, outcome) in due.into_iter().zip(outcomes) {
+            match outcome {
+                Ok(sent) => {
+                    payment.status =
+                        if sent.resubmitted { Status::PaidEarlier } else { Status::Paid };
+                    payment.id = Some(sent.id);
+                    payment.height = sent.height;
+                }
+                Err(error) if refuses_row(&error) => {
+                    payment.status = Status::Refused;
+                    payment.reason = Some(failure(error).message);
+                }
+                Err(error) => {
+                    if matches!(error, Error::OutcomeUnknown { .. }) {
+                        payment.status = Status::Unknown;
+                    }
+                    first_error.get_or_insert(error);
+                }
+            }
+        }
+        first_error.map_or(Ok(()), |error| Err(failure(error)))
+    }
+
+    /// Why the ledger would refuse every payment of an asset. A certified client cannot read all of it, and the
+    /// ledger enforces it anyway, so a failed read stops nothing.
+    fn stop(&self, asset: &Asset) -> Option<String> {
+        let Account { client, class, .. } = &self.accounts[&asset.id];
+        let class = class.as_ref()?;
+        let standing = client.standing(&asset.id).ok()?;
+        if let Some(freeze) = standing.frozen_by {
+            return Some(format!("{} is frozen by transaction {freeze}", asset.name()));
+        }
+        if standing.is_expired(clock::unix_ms()) {
+            return Some(format!("{} has expired", asset.name()));
+        }
+        let is_frozen = |owner: &&PublicKey| {
+            client.freezes(&class.name, Subject::Key(**owner)).is_ok_and(|freezes| freezes.frozen)
+        };
+        let frozen = self.owners.iter().find(is_frozen)?;
+        Some(format!("{} is frozen in the class {}", names::shown(frozen), class.name))
+    }
+
+    fn spendable(&self, asset: &Asset) -> Result<u128, Failure> {
+        let client = &self.accounts[&asset.id].client;
+        let Some(shards) = client.shards() else {
+            return client.spendable(&self.owners, &asset.id).map(u128::from).map_err(failure);
+        };
+        let (owners, id) = (&self.owners, &asset.id);
+        let on_shard = |shard: &Client| shard.spendable(owners, &shards.id_on(shard, id)?);
+        let amounts = shards.each(on_shard).map_err(failure)?;
+        Ok(amounts.iter().map(|amount| u128::from(amount.value)).sum())
+    }
+
+    /// On shards, moves to the home what the payer lacks there.
+    fn gather(&self, account: &Account, amount: u128) -> Result<(), Failure> {
+        let Account { client, template, .. } = account;
+        let Some(shards) = client.shards().filter(|_| amount > 0) else { return Ok(()) };
+        let whole = template.clone().to(self.owners[0], amount.try_into().unwrap_or(u64::MAX));
+        shards.gather(&whole, client, &self.owners, &self.keys).map(drop).map_err(failure)
+    }
+}
+
+impl Account {
+    fn transfer(&self, payment: &Payment) -> Transfer {
+        let share = Share { amount: payment.amount, condition: payment.recipient.clone() };
+        self.template.clone().share(share).metadata(&payment.metadata).idempotency_key(&payment.key)
+    }
+}
+
+/// Whether other rows can be paid after this error.
+fn refuses_row(error: &Error) -> bool {
+    match error {
+        Error::Rejected(answer) => !matches!(answer.status, 401 | 403 | 408 | 429),
+        Error::Payment(cause) => matches!(**cause, PaymentError::IdempotencyKeyUsed { .. }),
+        _ => false,
+    }
+}

@@ -1,0 +1,240 @@
+//! Decides which rows of a table are due, and which stop the command. It pays nothing.
+
+use std::{collections::HashMap, path::Path, rc::Rc};
+
+use cairn_base::exit::Failure;
+use cairn_client::{Decimals, Difference, Height, TransactionId, ledger::condition::Fingerprint};
+use cairn_tables::{Doubts, Plan, RowRange, Unit, UnitColumn};
+
+use super::{
+    batch, references,
+    rows::{Payment, Status},
+};
+use crate::{asset::table::Faults, console::print::harmless, context::names::AssetName};
+
+/// The most values of `--asset-column`. Each takes several requests.
+const ASSETS_MAX: usize = 200;
+
+/// What a review reads. The payer is given.
+pub(super) trait Ledger {
+    /// The id of the asset with a name.
+    fn resolve(&self, name: &AssetName) -> Result<TransactionId, Failure>;
+
+    /// The asset with an id that [`Ledger::resolve`] has returned for this name.
+    fn open(&mut self, id: TransactionId, name: &AssetName) -> Result<Asset, Failure>;
+
+    /// For each idempotency key, the transaction that has used it at the home of the asset.
+    fn find(&self, asset: &Asset, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure>;
+
+    /// The first output of such a transaction. `None` if its block is pruned.
+    fn paid_by(&self, asset: &Asset, id: TransactionId) -> Result<Option<Paid>, Failure>;
+
+    /// Compares a payment with the transaction that has used its idempotency key.
+    fn compare(&self, payment: &Payment) -> Result<Match, Failure>;
+}
+
+/// An asset that the file pays.
+pub(super) struct Asset {
+    /// Its id at its home.
+    pub(super) id: TransactionId,
+    /// The shard that has its payments, and their idempotency keys.
+    pub(super) home: Option<String>,
+    pub(super) decimals: Decimals,
+    /// The name that the user gave, then those that the ledger has.
+    pub(super) names: Vec<String>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Committed {
+    pub(super) id: TransactionId,
+    pub(super) height: Option<Height>,
+}
+
+/// Who got how much by an earlier payment.
+#[derive(Clone, Copy)]
+pub(super) struct Paid {
+    pub(super) asset: TransactionId,
+    pub(super) recipient: Fingerprint,
+    pub(super) amount: u64,
+}
+
+pub(super) enum Match {
+    Equal,
+    Differs(Difference),
+    /// The validator that was asked has no such transaction.
+    Unpaid,
+}
+
+/// What the flags say beyond the reading of the file.
+pub(super) struct Request<'a> {
+    pub(super) file: &'a Path,
+    /// `None` if a column names the assets.
+    pub(super) asset: Option<&'a AssetName>,
+    pub(super) is_batch: bool,
+    /// Whether `--only` may have left out the rows of other assets.
+    pub(super) chooses_rows: bool,
+    /// The rows that are due although they resemble paid ones.
+    pub(super) new: &'a [RowRange],
+    /// The present year.
+    pub(super) year: i16,
+}
+
+pub(super) struct Review {
+    pub(super) assets: Vec<Rc<Asset>>,
+    pub(super) payments: Vec<Payment>,
+    /// They quote the file.
+    pub(super) warnings: Vec<String>,
+}
+
+impl Asset {
+    pub(super) fn name(&self) -> &str {
+        &self.names[0]
+    }
+}
+
+impl Request<'_> {
+    pub(super) fn calls_new(&self, row: u64) -> bool {
+        self.new.iter().any(|rows| rows.contains(row))
+    }
+
+    fn stop(&self, doubts: Vec<String>) -> Failure {
+        let doubts = Doubts(doubts.iter().map(|doubt| harmless(doubt)).collect());
+        Failure::general(format!("{}: {doubts}", self.file.display()))
+    }
+}
+
+impl Review {
+    /// What is wrong with single rows is added to `faults`. Nothing may be paid unless those stay empty.
+    pub(super) fn of(
+        plan: &Plan,
+        request: &Request<'_>,
+        ledger: &mut impl Ledger,
+        faults: &mut Faults,
+    ) -> Result<Self, Failure> {
+        let mut review = Self { assets: Vec::new(), payments: Vec::new(), warnings: Vec::new() };
+        let assets = review.open_assets(plan, request, ledger)?;
+        review.check_units(plan, &assets, request, ledger)?;
+        for (row, asset) in plan.assets.iter().zip(assets) {
+            match asset.and_then(|asset| Payment::of(row, asset)) {
+                Ok(payment) => review.payments.push(payment),
+                Err(why) => faults.add(row.row, why),
+            }
+        }
+        if request.is_batch {
+            review.warnings.extend(batch::warning(&review.payments));
+            batch::mark_paid(&mut review.payments, request, ledger, faults)?;
+            batch::check_lookalikes(&review.payments, &plan.payout.lookalikes, faults);
+        } else {
+            references::mark_paid(&mut review, request, ledger, faults)?;
+        }
+        Ok(review)
+    }
+
+    pub(super) fn due_in(&self, asset: &Asset) -> Vec<&Payment> {
+        self.rows(asset, Status::Due).collect()
+    }
+
+    /// The sum of an asset's rows with a status, in its decimals.
+    pub(super) fn total(&self, asset: &Asset, status: Status) -> String {
+        let amounts = self.rows(asset, status).map(|payment| u128::from(payment.amount));
+        asset.decimals.text(amounts.sum::<u128>())
+    }
+
+    pub(super) fn summary(&self, asset: &Asset) -> String {
+        let describe = |status| {
+            let count = self.rows(asset, status).count();
+            let total = self.total(asset, status);
+            format!("{total} in {count} {}", if count == 1 { "row" } else { "rows" })
+        };
+        let due = format!("to pay: {}, of {}", describe(Status::Due), asset.name());
+        if self.rows(asset, Status::PaidEarlier).next().is_none() {
+            return due;
+        }
+        format!("{due}; paid earlier: {}", describe(Status::PaidEarlier))
+    }
+
+    fn rows(&self, asset: &Asset, status: Status) -> impl Iterator<Item = &Payment> {
+        let id = asset.id;
+        self.payments.iter().filter(move |row| row.asset.id == id && row.status == status)
+    }
+
+    /// The asset of each row, or why it has none.
+    fn open_assets(
+        &mut self,
+        plan: &Plan,
+        request: &Request<'_>,
+        ledger: &mut impl Ledger,
+    ) -> Result<Vec<Result<Rc<Asset>, String>>, Failure> {
+        if let Some(name) = request.asset {
+            let id = ledger.resolve(name)?;
+            let asset = self.add(ledger.open(id, name)?);
+            return Ok(vec![Ok(asset); plan.assets.len()]);
+        }
+        let column = plan.payout.units.iter().find(|column| column.names_assets);
+        let column = column.expect("without --asset, --asset-column names a column");
+        assert_eq!(column.values.len(), plan.assets.len(), "each row has a value");
+        let mut known = HashMap::<&str, Result<Rc<Asset>, String>>::new();
+        for (_, value) in &column.values {
+            if known.contains_key(value.as_str()) {
+                continue;
+            }
+            if known.len() == ASSETS_MAX {
+                let many = format!("column {:?} names more than {ASSETS_MAX} assets", column.name);
+                return Err(request.stop(vec![format!("{many}: divide the file")]));
+            }
+            let named = UnitColumn::asset_name(value).parse::<AssetName>().and_then(|name| {
+                let id = ledger.resolve(&name).map_err(|failure| failure.message)?;
+                Ok((id, name))
+            });
+            let asset = match named {
+                Ok((id, name)) => Ok(self.add(ledger.open(id, &name)?)),
+                Err(why) => Err(format!(
+                    "the asset {value:?}: {why}; --only {} --asset ASSET pays these rows in any asset",
+                    cairn_tables::quoted(&format!("{}={value}", column.name))
+                )),
+            };
+            known.insert(value, asset);
+        }
+        Ok(column.values.iter().map(|(_, value)| known[value.as_str()].clone()).collect())
+    }
+
+    /// Two names may mean one asset.
+    fn add(&mut self, asset: Asset) -> Rc<Asset> {
+        let known = self.assets.iter().find(|other| other.id == asset.id).cloned();
+        known.unwrap_or_else(|| {
+            let asset = Rc::new(asset);
+            self.assets.push(Rc::clone(&asset));
+            asset
+        })
+    }
+
+    /// Fails if the file says that rows are in another currency or asset than the one that they would pay.
+    fn check_units(
+        &mut self,
+        plan: &Plan,
+        assets: &[Result<Rc<Asset>, String>],
+        request: &Request<'_>,
+        ledger: &impl Ledger,
+    ) -> Result<(), Failure> {
+        let mut doubts = Vec::new();
+        for column in plan.payout.units.iter().filter(|column| !column.names_assets) {
+            for asset in &self.assets {
+                let cells = column.values.iter().zip(assets);
+                let cells =
+                    cells.filter(|(_, own)| own.as_ref().is_ok_and(|own| own.id == asset.id));
+                let cells = Vec::from_iter(cells.map(|((row, value), _)| (*row, value.as_str())));
+                let unit = Unit { names: &asset.names, has_decimals: !asset.decimals.is_zero() };
+                let is_other_asset = |value: &str| {
+                    let name = UnitColumn::asset_name(value).parse::<AssetName>();
+                    let id = name.ok().and_then(|name| ledger.resolve(&name).ok());
+                    id.is_some_and(|id| id != asset.id)
+                };
+                match column.check(&cells, &unit, is_other_asset) {
+                    Ok(warning) => self.warnings.extend(warning),
+                    Err(doubt) => doubts.push(doubt),
+                }
+            }
+        }
+        if doubts.is_empty() { Ok(()) } else { Err(request.stop(doubts)) }
+    }
+}
