@@ -20,6 +20,7 @@ use calamine::{Data, Dimensions, Sheet, SheetType, SheetVisible};
 use self::{archive::Archive, times::Epoch};
 use super::{
     cells::{Cell, Origin, Reading, Row},
+    currencies::of_format,
     sheet::{Grid, Merge},
 };
 use crate::json::Json;
@@ -147,6 +148,7 @@ impl StoredSheet {
         let computed: BTreeSet<u32> = computed.map(|((_, column), _)| *column).collect();
         let mut rows: Vec<Row> = Vec::new();
         let mut currencies = BTreeMap::new();
+        let mut of_formats = BTreeMap::<Rc<str>, Option<String>>::new();
         for ((row, column), stored) in self.cells {
             let number = u64::from(row) + 1;
             if rows.last().is_none_or(|last| last.number != number) {
@@ -161,7 +163,9 @@ impl StoredSheet {
             let Some(last) = rows.last_mut() else { continue };
             let lacks_result = self.may_lack_results && !computed.contains(&column);
             last.is_computed &= stored.is_formula;
-            let currency = stored.format.as_deref().and_then(crate::currencies::of_format);
+            let currency = stored.format.clone().and_then(|format| {
+                of_formats.entry(format).or_insert_with_key(|format| of_format(format)).clone()
+            });
             currencies.extend(currency.map(|currency| ((number, index(column)), currency)));
             last.set(index(column), stored.shown(self.epoch, lacks_result));
         }

@@ -15,7 +15,7 @@ const STOPPING_NAMES: &str = "paid cancelled canceled cancel void voided hold bl
     storno gesperrt erledigt payé payée réglé annulé pagado pagada anulado cancelado pagato annullato pago betaald";
 /// A row needs a value in such a column.
 const ALLOWING_NAMES: &str = "approved approval approve authorised authorized released confirmed include eligible \
-    active valid payable freigabe freigegeben genehmigt approuvé validé aprobado approvato aprovado goedgekeurd";
+    active payable freigabe freigegeben genehmigt approuvé validé aprobado approvato aprovado goedgekeurd";
 const SIGN_NAMES: &str = "sign direction vorzeichen richtung sens signe signo segno dc cd drcr crdr sh debitcredit \
     creditdebit sollhaben cdtdbtind afbij";
 /// The values that leave an amount as it is are 0 in the first list, and 1 in the second.

@@ -8,7 +8,6 @@ use crate::{
     columns::position,
     currencies::{self, codes},
     names::words,
-    numbers::is_number,
     options::Options,
     sheet::Table,
 };
@@ -139,10 +138,13 @@ pub(super) fn has_units(heading: &str, values: &[&str]) -> bool {
     let is_plain = words
         .iter()
         .all(|word| is_currency_name(word) || lists(ASSET_NAMES, word) || lists(FILLERS, word));
-    // `Amount in local currency` has numbers, and `unit` may be a flat.
-    let has_numbers = filled.iter().all(|value| is_number(value));
+    // `Amount in local currency` has numbers, `Valuta` may have dates, and `unit` may be a flat.
+    let has_numbers = filled
+        .iter()
+        .all(|value| value.contains(char::is_numeric) && !value.contains(char::is_alphabetic));
+    let has_numeric_codes = is_plain && filled.iter().all(|value| value.len() == "978".len());
     let is_named = match words.iter().any(is_currency_name) {
-        true => !has_numbers || (is_plain && !words.iter().any(|word| word == "amount")),
+        true => !has_numbers || has_numeric_codes,
         false if words == ["unit"] => !filled.iter().all(|value| value.contains(char::is_numeric)),
         false => is_plain && words.iter().any(|word| lists(ASSET_NAMES, word)),
     };

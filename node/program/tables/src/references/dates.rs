@@ -11,7 +11,7 @@ use jiff::{
 use super::{are_of_one_series, numbers::is_digits};
 use crate::days::names::{MONTHS, month};
 
-/// Day 0 of spreadsheets.
+/// The day that spreadsheets number 0.
 const EPOCH: Date = date(1899, 12, 30);
 
 /// The years from now in which a number is taken for a day. Each such number costs lookups.

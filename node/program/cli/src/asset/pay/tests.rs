@@ -186,6 +186,7 @@ fn a_column_that_may_change_a_row_stops_the_command_and_others_do_not() {
         ("cents",         "0",        "50",        "",                            Err("change the amounts")),
         ("multiplier",    "1",        "1000",      "",                            Err("change the amounts")),
         ("name",          "Bob",      "ron",       "",                            Ok("100 200")),
+        ("Valuta",        "4.1.2027", "5.1.2027",  "",                            Ok("100 200")),
         ("state",         "CA",       "NY",        "",                            Ok("100 200")),
         ("business unit", "Sales",    "Legal",     "",                            Ok("100 200")),
         ("variable symbol", "4711",   "4712",      "",                            Ok("100 200")),
