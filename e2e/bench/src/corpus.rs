@@ -125,7 +125,7 @@ pub(crate) fn holdings(made: &[Signed], count: usize) -> Vec<Holding> {
 
 /// A step through `total` places that visits each place once before it returns to the first: about
 /// `total` divided by the golden ratio, and coprime to it.
-fn stride(total: usize) -> usize {
+pub(crate) fn stride(total: usize) -> usize {
     let common = |mut a: usize, mut b: usize| {
         while b > 0 {
             (a, b) = (b, a % b);
@@ -140,6 +140,15 @@ impl Holding {
     /// The only output of the CREATE with this index among [`creates`].
     pub(crate) fn of_create((key, create): (usize, &Signed)) -> Self {
         Self { asset: create.id, transaction: create.id, first: 0, key, count: 1 }
+    }
+
+    /// The only output of a TRANSFER, which the key with this number owns.
+    pub(crate) fn of_transfer(
+        asset: TransactionId,
+        transaction: TransactionId,
+        key: usize,
+    ) -> Self {
+        Self { asset, transaction, first: 0, key, count: 1 }
     }
 
     /// Spends all outputs with one TRANSFER of about `bytes` bytes, each to the next key, and
@@ -237,7 +246,7 @@ pub(crate) fn on_all_cores<T: Send>(
     pieces.into_iter().flat_map(|(_, piece)| piece).collect()
 }
 
-fn key(index: usize) -> &'static SigningKey {
+pub(crate) fn key(index: usize) -> &'static SigningKey {
     let keys = KEYS.get_or_init(|| make_keys(SIGNERS));
     &keys[index % keys.len()]
 }

@@ -44,6 +44,7 @@ Examples:
   cairn-bench --prune 2000000 --validators 2
   cairn-bench --prune 2000000 --validators 1 --against ./old
   cairn-bench --restore 5000000 --pd 127.0.0.1:23790
+  cairn-bench --large-ledger 120000,12000000 --keep-ledgers /mnt/ledgers --against ./old
   cairn-bench --signers 1 --per-request 100         one key signs everything
   cairn-bench --grow validators,payload --workload ''
   cairn-bench --links sites,rtt:30,slow,cut,dead,drop --workload W1 --per-request 100
@@ -159,6 +160,21 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "TRANSACTIONS")]
     #[arg(conflicts_with_all = ["against", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "erase", "prune"])]
     pub(crate) restore: Option<usize>,
+    /// Measures nothing but one validator on generated ledgers of so many transactions, with a cold page cache: its
+    /// start, and transfers of old outputs (4000, or --transactions). It counts all reads of the ledgers' device.
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(100..=10_000_000_000))]
+    #[arg(conflicts_with_all = ["against_defaults", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "erase", "prune", "shards", "restore", "library", "signers", "validators", "store", "order"])]
+    pub(crate) large_ledger: Vec<u64>,
+    /// Keeps those ledgers in this directory, so that each is generated only once.
+    #[arg(long, value_name = "DIR", requires = "large_ledger")]
+    pub(crate) keep_ledgers: Option<PathBuf>,
+    /// A further line of cairn.toml for --cairn on those ledgers. It may be repeated.
+    #[arg(long, value_name = "LINE", requires = "large_ledger")]
+    pub(crate) setting: Vec<String>,
+    /// Measures only the reads for a snapshot of each of those ledgers, for about so long at most, with the store that
+    /// this program is built with. Prints a line of JSON for each ledger.
+    #[arg(long, value_name = "SECONDS", requires = "large_ledger", conflicts_with_all = ["against", "setting"])]
+    pub(crate) snapshot_seconds: Option<u64>,
     /// Number of validators.
     #[arg(long, default_value_t = 4)]
     pub(crate) validators: u16,

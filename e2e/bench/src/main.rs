@@ -14,6 +14,7 @@ use anyhow::{Context, bail};
 use clap::{CommandFactory as _, Parser as _, error::ErrorKind};
 
 mod aims;
+mod certifier;
 mod check;
 mod clock;
 mod corpus;
@@ -26,6 +27,7 @@ mod growth;
 mod http;
 mod interrupt;
 mod joining;
+mod large_ledger;
 mod latency;
 mod library;
 mod links;
@@ -110,6 +112,9 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
                 None => pruning::measure(flags, &plan, &data, transfers).await,
             };
             return measured.map(|()| None);
+        }
+        if !flags.large_ledger.is_empty() {
+            return large_ledger::measure(flags, &plan, &data).await.map(|()| None);
         }
         if let Some(transactions) = flags.transactions {
             return aims::measure(flags, &plan, &data, transactions as usize).await.map(|()| None);

@@ -1,8 +1,15 @@
 //! CPU time by user: the validators, the load generator, other programs, and the host.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
-use rustix::process::Pid;
+use anyhow::{Context, bail};
+use rustix::{
+    fs::{major, minor},
+    process::Pid,
+};
 use serde::Serialize;
 
 /// Ticks of CPU time in /proc: on Linux always a hundred a second.
@@ -178,6 +185,46 @@ impl Meter {
 /// The bytes that a process has written to the disk.
 pub(crate) fn written_bytes(process: &Pid) -> Option<u64> {
     number_after(&format!("/proc/{}/io", process.as_raw_nonzero()), "write_bytes:")
+}
+
+/// The bytes that a process has read from the disk.
+pub(crate) fn read_bytes(process: Pid) -> Option<u64> {
+    number_after(&format!("/proc/{}/io", process.as_raw_nonzero()), "read_bytes:")
+}
+
+/// What all programs have read from a block device.
+pub(crate) struct DeviceReads {
+    pub(crate) requests: u64,
+    pub(crate) bytes: u64,
+}
+
+impl DeviceReads {
+    /// Reads the current values of the device that has a file.
+    pub(crate) fn now(file: &Path) -> anyhow::Result<Self> {
+        let device = rustix::fs::stat(file)?.st_dev;
+        let path = format!("/sys/dev/block/{}:{}/stat", major(device), minor(device));
+        let stat = std::fs::read_to_string(path)
+            .with_context(|| format!("{} is on no block device", file.display()))?;
+        let fields: Vec<u64> = stat.split_whitespace().map(str::parse).collect::<Result<_, _>>()?;
+        let [requests, _merged, sectors, ..] = fields[..] else { bail!("no counters: {stat}") };
+        Ok(Self { requests, bytes: sectors * 512 })
+    }
+
+    /// The difference to an earlier value.
+    pub(crate) fn since(&self, before: &Self) -> Self {
+        Self { requests: self.requests - before.requests, bytes: self.bytes - before.bytes }
+    }
+}
+
+/// The names of the threads of a process that run, could run, or wait for the disk.
+pub(crate) fn working_threads(process: Pid) -> Vec<String> {
+    let name_if_working = |thread: std::fs::DirEntry| {
+        let stat = std::fs::read_to_string(thread.path().join("stat")).ok()?;
+        let (name, rest) = stat.split_once('(')?.1.rsplit_once(") ")?;
+        rest.starts_with(['R', 'D']).then(|| name.to_owned())
+    };
+    let threads = std::fs::read_dir(format!("/proc/{}/task", process.as_raw_nonzero()));
+    threads.into_iter().flatten().flatten().filter_map(name_if_working).collect()
 }
 
 /// The number that follows a name at the start of a line of a file.

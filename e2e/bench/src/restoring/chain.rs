@@ -4,31 +4,26 @@
 use std::{collections::HashMap, convert::Infallible, sync::Arc};
 
 use cairn_ledger::{
-    block::{Block, HeaderDraft, Tip, build_header},
+    block::{Block, build_header},
     cores::OneCore,
     encoding::Writer,
     execution::{candidates, decide},
     federation::FederationTip,
-    genesis::{Genesis, Validator},
     ids::{OutputReference, TransactionId},
-    protocol::Protocol,
     rules::{OutputRow, OutputState, Reads, View},
-    signature::SigningKey,
-    state::StateHash,
-    vote::{Certificate, VoteKind, vote_sign_bytes},
     work::Meter,
 };
 
-use crate::corpus::{self, Holding, Label, Signed};
+use crate::{
+    certifier::Certifier,
+    corpus::{self, Holding, Label, Signed},
+};
 
 /// They make a block almost as large as it may be, which costs a reader the most memory.
 const BLOCK_TRANSACTIONS: usize = 4000;
 
 pub(super) struct GeneratedChain {
-    genesis: Genesis,
-    keys: Vec<SigningKey>,
-    tip: Tip,
-    state: StateHash,
+    certifier: Certifier,
     unspent: HashMap<OutputReference, OutputRow>,
     /// The next to be transferred is the first.
     holdings: Vec<Holding>,
@@ -42,26 +37,8 @@ impl GeneratedChain {
         transactions: usize,
         outputs: usize,
     ) -> anyhow::Result<Self> {
-        let key = |at: u16| SigningKey::from_seed([at as u8; 32]);
-        let validator = |at| Validator {
-            name: format!("validator-{at:03}"),
-            consensus_key: key(at).public(),
-            member_key: key(at + 128).public(),
-            power: 1,
-        };
-        let founders = (0..validators).map(validator).collect();
-        let genesis = Genesis::of_protocol(
-            Protocol::DEFAULT.number(),
-            "bench".to_owned(),
-            [0; 16],
-            founders,
-        )?;
-        let state = StateHash::default().with_past(Default::default(), Default::default());
         Ok(Self {
-            keys: (0..validators).map(key).collect(),
-            tip: Tip { state_root: state.root(), ..Tip::genesis(genesis.chain()) },
-            genesis,
-            state,
+            certifier: Certifier::new(validators)?,
             unspent: HashMap::new(),
             holdings: Vec::new(),
             creates_left: outputs,
@@ -73,12 +50,15 @@ impl GeneratedChain {
     pub(super) fn serve(&mut self, path: &str) -> (Vec<u8>, u64) {
         let mut body = Writer::default();
         if path == "/genesis" {
-            body.raw(self.genesis.to_json().as_bytes());
-        } else if self.has_more() && path == format!("/blocks?from={}", self.tip.height.next()) {
-            let (chain, certificate) = self.next_block().encode_apart(self.keys.len());
+            body.raw(self.certifier.genesis.to_json().as_bytes());
+        } else if self.has_more()
+            && path == format!("/blocks?from={}", self.certifier.tip.height.next())
+        {
+            let validators = self.certifier.genesis.validators().len();
+            let (chain, certificate) = self.next_block().encode_apart(validators);
             body.bytes(&chain).bytes(&certificate);
         }
-        (body.finish(), self.tip.height.0 + self.blocks_left() as u64)
+        (body.finish(), self.certifier.tip.height.0 + self.blocks_left() as u64)
     }
 
     /// A backup ends at the height that it is given first.
@@ -116,34 +96,19 @@ impl GeneratedChain {
     fn next_block(&mut self) -> Block {
         let body: Vec<Arc<[u8]>> =
             self.next_transactions().into_iter().map(|it| it.bytes.into()).collect();
-        let federation = FederationTip::founded(&self.genesis);
+        let federation = FederationTip::founded(&self.certifier.genesis);
         let all = candidates(&body, |_| None);
         let electorate = federation.electorate();
-        let height = self.tip.height.next();
         let read = |reads: &Reads| Ok::<_, Infallible>(self.view(reads));
         let Ok(decisions) = decide(read, &electorate, 0, &all, Meter::unlimited());
         let decisions = decisions.expect("the meter has no limit");
-        let changes = decisions.changes(&OneCore, &all, self.state.clone());
-        let (_, link) = federation.after(height, []);
-        let draft = HeaderDraft {
-            tip: &self.tip,
-            order_to: self.tip.order.next(),
-            federation: link,
-            proposer: 0,
-            now_ms: 0,
-        };
-        let header = build_header(&OneCore, draft, &all, &decisions.outcomes);
+        let changes = decisions.changes(&OneCore, &all, self.certifier.state.clone());
+        let header = build_header(&OneCore, self.certifier.draft(), &all, &decisions.outcomes);
         self.unspent.extend(changes.created);
         for (at, _) in &changes.spent {
             self.unspent.remove(at);
         }
-        self.state = changes.state;
-        self.state.end_block(header.id());
-        self.tip = Tip::after(&header, self.state.root());
-        let vote =
-            vote_sign_bytes(&header.chain, VoteKind::Precommit, height, 0, Some(header.id()));
-        let signatures = (0..).zip(self.keys.iter().map(|key| key.sign(&vote))).collect();
-        let certificate = Certificate { height, round: 0, block: header.id(), signatures };
+        let certificate = self.certifier.certify(&header, changes.state);
         Block { header, body, outcomes: decisions.outcomes, certificate }
     }
 
