@@ -11,13 +11,14 @@ use crate::{
     writer::PreparedPosting,
 };
 
-/// Each round needs the results of the one before: the numbers, the accounts, and the rosters that change.
-pub(crate) fn prefetch<'p>(table: &Table, postings: impl Iterator<Item = &'p PreparedPosting>) {
+/// Each round needs the results of the one before: the numbers, the accounts, and the rosters that change. A
+/// number never changes, so the postings keep those of their keys.
+pub(crate) fn prefetch<'p>(table: &Table, postings: impl Iterator<Item = &'p mut PreparedPosting>) {
     if !table.has_tree() {
         return;
     }
-    let changes: Vec<_> = postings.filter_map(|posting| posting.changes.as_ref()).collect();
-    let movements: Vec<_> = changes.iter().flat_map(|changes| &changes.movements).collect();
+    let postings: Vec<_> = postings.collect();
+    let movements: Vec<_> = postings.iter().flat_map(|posting| posting.movements()).collect();
     let numbers = read_together(&movements, |(key, movement)| {
         let number = |name| load::<u64>(table, &Family::Number.key(name));
         (number(&key.0), number(&movement.asset_id.0))
@@ -31,12 +32,17 @@ pub(crate) fn prefetch<'p>(table: &Table, postings: impl Iterator<Item = &'p Pre
         table.prefetch(&Family::Holders.key(asset));
     });
 
-    let changed: Vec<_> = movements.iter().zip(numbers).collect();
+    let changed: Vec<_> = movements.iter().zip(&numbers).collect();
     read_together(&changed, |((_, movement), (owner, asset))| {
         if let Some(owner) = owner {
             prefetch_account(table, *owner, *asset, movement.net);
         }
     });
+
+    let mut owners = numbers.into_iter().map(|(owner, _)| owner);
+    for posting in postings {
+        posting.owners = owners.by_ref().take(posting.movements().len()).collect();
+    }
 }
 
 /// `asset` is `None` for an asset that the tree does not know.

@@ -32,7 +32,9 @@ pub(crate) struct PreparedPosting {
     posting: Posting,
     decided: DecisionTime,
     /// `None` if it spends an output that is not simple, whose shares only the table has.
-    pub(crate) changes: Option<Changes>,
+    changes: Option<Changes>,
+    /// The numbers of the keys of its movements, as far as they are known.
+    pub(crate) owners: Vec<Option<u64>>,
 }
 
 impl PreparedBlock {
@@ -53,7 +55,12 @@ impl PreparedPosting {
             let spent: Vec<_> = take(&mut posting.simple_inputs).into_iter().flatten().collect();
             changes = Some(posting.changes(&spent, decided));
         }
-        Self { posting, decided, changes }
+        Self { posting, decided, changes, owners: Vec::new() }
+    }
+
+    /// The movements that are known without the table.
+    pub(crate) fn movements(&self) -> &[(PublicKey, Movement)] {
+        self.changes.as_ref().map_or(&[], |changes| &changes.movements)
     }
 }
 
@@ -74,7 +81,7 @@ pub(crate) fn add_block(table: &Table, block: PreparedBlock) -> Result<()> {
 
 /// Adds one transaction.
 pub(crate) fn post(table: &Table, prepared: PreparedPosting) -> Result<()> {
-    let PreparedPosting { mut posting, decided, changes } = prepared;
+    let PreparedPosting { mut posting, decided, changes, owners } = prepared;
     let asset = assign(table, &posting.asset.0)?;
     let height = decided.height;
     let supply = Series(table, Family::Supply.key(&asset));
@@ -90,7 +97,7 @@ pub(crate) fn post(table: &Table, prepared: PreparedPosting) -> Result<()> {
         Some(changes) => changes,
         None => posting.changes(&writer.spend_inputs(simple)?, decided),
     };
-    let mut accounts = OpenAccounts::read(table, asset, &changes)?;
+    let mut accounts = OpenAccounts::read(table, asset, &changes, &owners)?;
     let home = before.map_or(posting.home, |it| it.home);
     writer.add_outputs(home)?;
     supply.update(height, |mut totals: Totals| {
@@ -133,14 +140,19 @@ struct OpenAccount {
 }
 
 impl OpenAccounts {
-    fn read(table: &Table, asset: u64, changes: &Changes) -> Result<Self> {
+    /// `known` is [`PreparedPosting::owners`].
+    fn read(table: &Table, asset: u64, changes: &Changes, known: &[Option<u64>]) -> Result<Self> {
         let holders = changes.holdings.iter().filter_map(|(owners, _)| owners.only_key());
         let mut keys: Vec<_> =
             changes.movements.iter().map(|(key, _)| *key).chain(holders).collect();
         keys.sort_unstable();
         keys.dedup();
         let read = |key: PublicKey| {
-            let owner = assign(table, &key.0)?;
+            let movement = changes.movements.binary_search_by(|(other, _)| other.cmp(&key));
+            let owner = match movement.ok().and_then(|position| *known.get(position)?) {
+                Some(owner) => owner,
+                None => assign(table, &key.0)?,
+            };
             let account = table.get_and_cache(&Family::Account.key(&(owner, asset)))?;
             Ok(OpenAccount { key, owner, account: account.unwrap_or_default() })
         };

@@ -111,7 +111,7 @@ fn read_batch(store: &dyn StoreReader, height: Height, limit: Height) -> Batch<R
 
 fn prepare(table: &Table, batch: Batch<ReadBlock>) -> Batch<PreparedBlock> {
     let prepare_block = |block: ReadBlock| PreparedBlock::new(block.header, block.postings);
-    let blocks: Vec<_> = batch.blocks.into_iter().map(prepare_block).collect();
-    prefetch(table, blocks.iter().flat_map(|block| &block.postings));
+    let mut blocks: Vec<_> = batch.blocks.into_iter().map(prepare_block).collect();
+    prefetch(table, blocks.iter_mut().flat_map(|block| &mut block.postings));
     Batch { blocks, obstacle: batch.obstacle }
 }

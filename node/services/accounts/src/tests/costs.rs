@@ -129,11 +129,15 @@ fn after_a_start_the_writer_finds_the_rows_of_a_block_in_the_cache() {
         let decided = DecisionTime { height: Height(2), index: number as u32, time_ms: 0 };
         PreparedPosting::new(Posting { id: id(2 + number), outputs, ..spending }, decided)
     };
-    let block: Vec<_> = (0..PAYERS).map(payment).collect();
-    prefetch(&table, block.iter());
+    let mut block: Vec<_> = (0..PAYERS).map(payment).collect();
+    prefetch(&table, block.iter_mut());
     assert!(table.tree_reads.swap(0, Ordering::Relaxed) > 0);
     block.into_iter().for_each(|posting| post(&table, posting).unwrap());
     assert_eq!(table.tree_reads.load(Ordering::Relaxed), 0);
+    let now = AccountsAt { table: Arc::new(table), height: Height(2) };
+    let amounts = [0, 1, PAYERS, PAYERS + 2, 3 * PAYERS - 2]
+        .map(|number| now.balance(&owner(number), &id(1)).unwrap().own);
+    assert_eq!(amounts, [0, 300, 2000, 1700, 700]);
 }
 
 #[test]
@@ -245,8 +249,8 @@ fn figures_of_payments() {
         let started = processor_ns();
         let decided = |index| DecisionTime { height: now.height, index, time_ms: 0 };
         let prepare = |(index, posting)| PreparedPosting::new(posting, decided(index));
-        let block: Vec<_> = (0..).zip(postings).map(prepare).collect();
-        prefetch(&now.table, block.iter());
+        let mut block: Vec<_> = (0..).zip(postings).map(prepare).collect();
+        prefetch(&now.table, block.iter_mut());
         let prepared = processor_ns();
         block.into_iter().for_each(|posting| post(&now.table, posting).unwrap());
         let posted = processor_ns();
