@@ -139,6 +139,11 @@ impl StoreReader for PoweredStore {
         fn locate(id: &TransactionId) -> Result<Option<Located>, StoreError>;
     }
 
+    /// The disk is cold at every other height, so that blocks are also executed in several rounds.
+    fn view_if_cached(&self, reads: &Reads) -> Option<View> {
+        self.view(reads).ok().filter(|_| self.tip().height.0.is_multiple_of(2))
+    }
+
     fn transactions_along(
         &self,
         _: &TransactionId,

@@ -45,6 +45,7 @@ use cairn_ledger::{
 use cairn_store::{
     BlockWithChanges, Store, StoreError, TipAndState,
     pool::{self, AllCores},
+    read_in_rounds,
 };
 
 pub use self::{recovery::RecoveryFault, stages::StoredBlock};
@@ -441,8 +442,10 @@ impl Executor {
         meter: Meter,
     ) -> Result<Result<Decisions, Overrun>, StoreError> {
         let time_ms = self.tip().next_time(now_ms);
-        let read = |reads: &_| self.store.view(reads).map(|view| self.unstored.apply(view));
-        execution::decide(read, &self.electorate, time_ms, candidates, meter)
+        read_in_rounds(&*self.store, |read| {
+            let read = |reads: &_| read(reads).map(|view| self.unstored.apply(view));
+            execution::decide(read, &self.electorate, time_ms, candidates, meter.clone())
+        })
     }
 
     fn keep_valid(&mut self, id: BlockId, executed: ExecutedBlock) {

@@ -69,6 +69,7 @@ pub mod pool;
 mod progress_log;
 mod pruned;
 pub mod retrying;
+mod rounds;
 mod rows;
 mod scrub_position;
 mod snapshot;
@@ -98,6 +99,7 @@ pub use lookup::{
     UnspentPart, UnspentRange,
 };
 pub use past::add_past;
+pub use rounds::read_in_rounds;
 pub use rows::{Committed, Created, Refused, Rows};
 pub use snapshot::{IdRange, SnapshotPart, UnfinishedSnapshot, snapshot_not_ready, snapshot_parts};
 pub use traits::{

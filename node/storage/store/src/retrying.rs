@@ -98,6 +98,10 @@ impl StoreReader for RetryingStore {
         self.retry("reading the state", || self.store.view(reads))
     }
 
+    fn view_if_cached(&self, reads: &Reads) -> Option<View> {
+        self.store.view_if_cached(reads)
+    }
+
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         self.retry("reading a block", || self.store.block(height))
     }

@@ -90,6 +90,11 @@ pub trait StoreReader: Send + Sync + 'static {
     /// The state of the transactions and outputs that `reads` names, as of the last block.
     fn view(&self, reads: &Reads) -> Result<View, StoreError>;
 
+    /// Like [`StoreReader::view`]; `None` if that would wait for the disk, or fail.
+    fn view_if_cached(&self, reads: &Reads) -> Option<View> {
+        self.view(reads).ok()
+    }
+
     /// The block at a height; `None` at height 0 and above the tip.
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError>;
 

@@ -57,6 +57,7 @@ impl StoreReader for ChangingStore {
         fn tip_and_state() -> TipAndState;
         fn block_tree() -> Arc<crate::BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
+        fn view_if_cached(reads: &Reads) -> Option<View>;
         fn block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
         fn last_written() -> Height;
         fn written_block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;

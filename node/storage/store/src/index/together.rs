@@ -98,6 +98,19 @@ impl Index {
         Ok(view)
     }
 
+    /// See [`crate::StoreReader::view_if_cached`]. It is for a few keys.
+    pub(crate) fn view_if_cached(&self, reads: &Reads) -> Option<View> {
+        let tables = self.tables.read();
+        let lookup = Lookup::in_tables(self, &tables, Wait::Never);
+        let outputs = reads.outputs.iter().map(|at| Some((*at, lookup.output(at).ok()?)));
+        let ids = reads.transactions.iter();
+        let transactions = ids.map(|id| Some((*id, lookup.transaction(id).ok()?.is_some())));
+        Some(View {
+            transactions: transactions.collect::<Option<_>>()?,
+            outputs: outputs.collect::<Option<_>>()?,
+        })
+    }
+
     /// Finds a row, or a part of one, for each key. Unlike in a view, the results may be of different heights.
     pub(super) fn find_together<K: Sync, V: Send>(
         &self,

@@ -42,6 +42,13 @@ macro_rules! read_from_index {
             self.index.read(|index| index.view(reads))
         }
 
+        fn view_if_cached(
+            &self,
+            reads: &cairn_ledger::rules::Reads,
+        ) -> Option<cairn_ledger::rules::View> {
+            self.index.complete_index().ok()?.view_if_cached(reads)
+        }
+
         fn locate(
             &self,
             id: &cairn_ledger::ids::TransactionId,

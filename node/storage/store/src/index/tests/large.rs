@@ -143,7 +143,9 @@ fn a_cold_disk_gives_the_same_answers_wherever_an_output_and_its_spender_are() {
         let mut transactions: Vec<_> = outputs.iter().map(|at| at.transaction).collect();
         let unknown = model.id();
         transactions.push(unknown);
-        let view = index.view(&Reads { transactions, outputs }).unwrap();
+        let reads = Reads { transactions, outputs };
+        let view = index.view(&reads).unwrap();
+        assert!(index.view_if_cached(&reads).is_none());
         assert!(
             view.transactions.iter().all(|(id, is_committed)| *is_committed == (*id != unknown))
         );
