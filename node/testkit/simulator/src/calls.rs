@@ -134,7 +134,7 @@ const HANDLERS: &[(&[i64], Handler)] = {
         // Callers fall back to `read` and `write`.
         (&[SYS_copy_file_range, SYS_sendfile, SYS_splice], |_, _| Ok(Answer::error(ENOSYS))),
         // What is in the real page cache differs between runs. The caller then reads with `pread`.
-        (&[SYS_preadv2], |_, _| Ok(Answer::error(EOPNOTSUPP))),
+        (&[SYS_preadv2], |_, _| Ok(Answer::error(EAGAIN))),
         // These would wait in real time.
         (
             &[SYS_select, SYS_pselect6, SYS_epoll_pwait2, SYS_futex_waitv, SYS_io_uring_setup],

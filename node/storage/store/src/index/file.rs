@@ -1,12 +1,28 @@
 //! Reads from a file of the index, with or without waiting for the disk.
 
-use std::{fs::File, io, os::unix::fs::FileExt};
+use std::{
+    fs::File,
+    io,
+    os::unix::fs::FileExt,
+    sync::atomic::{AtomicU32, Ordering::Relaxed},
+    time::Duration,
+};
+
+use cairn_base::clock::Stopwatch;
+
+/// A read that takes longer has waited for the disk. Tests count reads, so theirs must not depend on time.
+const CACHED_READ_MAX: Duration =
+    if cfg!(test) { Duration::MAX } else { Duration::from_micros(100) };
+/// After such a read, so many others are expected to wait too.
+const SLOW_READS: u32 = 512;
+
+static GUESS: CacheGuess = CacheGuess::new(CACHED_READ_MAX);
 
 /// Whether a read may wait for the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wait {
     Allowed,
-    /// The read fails unless the system says that it has the bytes in its page cache.
+    /// The read fails unless the bytes are in the page cache.
     Never,
 }
 
@@ -15,20 +31,67 @@ pub(super) fn read_at(file: &File, bytes: &mut [u8], at: u64, wait: Wait) -> io:
     super::tests::disk::before_read(file, bytes.len(), wait)?;
     match wait {
         Wait::Allowed => file.read_exact_at(bytes, at),
-        Wait::Never if is_read_from_cache(file, bytes, at) => Ok(()),
-        Wait::Never => Err(io::ErrorKind::WouldBlock.into()),
+        Wait::Never => read_from_cache(file, bytes, at),
     }
 }
 
-/// Some file systems, such as NFS and overlayfs, refuse the flag.
 #[cfg(target_os = "linux")]
-fn is_read_from_cache(file: &File, bytes: &mut [u8], at: u64) -> bool {
-    use rustix::io::{ReadWriteFlags, preadv2};
+fn read_from_cache(file: &File, bytes: &mut [u8], at: u64) -> io::Result<()> {
+    use rustix::io::{Errno, ReadWriteFlags, preadv2};
     let length = bytes.len();
-    preadv2(file, &mut [io::IoSliceMut::new(bytes)], at, ReadWriteFlags::NOWAIT) == Ok(length)
+    match preadv2(file, &mut [io::IoSliceMut::new(bytes)], at, ReadWriteFlags::NOWAIT) {
+        Ok(read) if read == length => Ok(()),
+        // NFS, overlayfs and some sandboxes refuse the flag.
+        Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::PERM) => {
+            GUESS.read(|| file.read_exact_at(bytes, at))
+        }
+        Ok(_) | Err(_) => Err(io::ErrorKind::WouldBlock.into()),
+    }
 }
 
 #[cfg(not(target_os = "linux"))]
-fn is_read_from_cache(_: &File, _: &mut [u8], _: u64) -> bool {
-    false
+fn read_from_cache(file: &File, bytes: &mut [u8], at: u64) -> io::Result<()> {
+    GUESS.read(|| file.read_exact_at(bytes, at))
+}
+
+/// Where the system does not say what it has cached, the last reads do.
+struct CacheGuess {
+    cached_read_max: Duration,
+    slow_reads_left: AtomicU32,
+}
+
+impl CacheGuess {
+    const fn new(cached_read_max: Duration) -> Self {
+        Self { cached_read_max, slow_reads_left: AtomicU32::new(0) }
+    }
+
+    fn read(&self, read: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        let left = self.slow_reads_left.load(Relaxed);
+        if left > 0 {
+            // Another thread's change may be lost, which only shifts the guess.
+            self.slow_reads_left.store(left - 1, Relaxed);
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        let watch = Stopwatch::start();
+        read()?;
+        if watch.elapsed() >= self.cached_read_max {
+            self.slow_reads_left.store(SLOW_READS, Relaxed);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_slow_read_defers_the_next_ones() {
+        let reads_made = |cached_read_max| {
+            let guess = CacheGuess::new(cached_read_max);
+            (0..2 * SLOW_READS).filter(|_| guess.read(|| Ok(())).is_ok()).count()
+        };
+        assert_eq!(reads_made(Duration::MAX), 2 * SLOW_READS as usize);
+        assert_eq!(reads_made(Duration::ZERO), 2);
+    }
 }

@@ -146,7 +146,7 @@ impl<'a> Lookup<'a> {
         let decoded = if let Some(memtable) = memtable {
             decode(memtable.rows.get((offset - memtable.start) as usize..).unwrap_or_default())
         } else {
-            let mut bytes = vec![0; length.min(self.file_end() - offset) as usize];
+            let mut bytes = vec![0; length.min(self.file_end().saturating_sub(offset)) as usize];
             read_at(&self.index.rows, &mut bytes, offset, self.wait)
                 .map_err(|error| read_error(&path(), offset)(error))?;
             decode(&bytes)
@@ -297,8 +297,21 @@ impl<'a> Lookup<'a> {
 }
 
 impl Index {
-    /// Runs reads that see one height. Commits wait meanwhile.
-    pub(super) fn with_lookup<T>(&self, read: impl FnOnce(&Lookup<'_>) -> T) -> T {
+    /// Runs reads that see one height. Commits wait meanwhile, so what needs the disk is first read without the lock,
+    /// which brings it into the page cache.
+    pub(super) fn with_lookup<T>(
+        &self,
+        read: impl Fn(&Lookup<'_>) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        let files = {
+            let tables = self.tables.read();
+            match read(&Lookup::in_tables(self, &tables, Wait::Never)) {
+                Ok(value) => return Ok(value),
+                Err(_) => Files::of(&tables),
+            }
+        };
+        // The result lacks the memtables, and an error occurs again below.
+        let _ = read(&Lookup::in_files(self, &files));
         read(&Lookup::in_tables(self, &self.tables.read(), Wait::Allowed))
     }
 

@@ -24,11 +24,10 @@ use std::{
     sync::{Arc, LazyLock},
 };
 
-use xxhash_rust::xxh3::xxh3_64_with_seed;
-
 use self::{
     footer::FamilyFooter,
     page::{PAGE_BYTES, Page},
+    scan::PAGES_TOGETHER,
     summary::Summary,
 };
 pub(super) use self::{summary::GROUP_BYTES, writer::RunWriter};
@@ -36,6 +35,7 @@ use super::{
     entry::{Bounds, Entry, Family, key_bounds, mix},
     file::{Wait, read_at},
     indexer::is_small_index,
+    summaries::index_memory,
 };
 use crate::{
     StoreError,
@@ -100,7 +100,8 @@ struct Section {
 
 impl Section {
     fn after(earlier: &[Self], entries: u64, pages: u64) -> Self {
-        let first_page = earlier.last().map_or(0, |last| last.first_page + last.pages);
+        // The numbers of a damaged footer are arbitrary until its checksum is compared.
+        let first_page = earlier.last().map_or(0, |last| last.first_page.wrapping_add(last.pages));
         Self { entries, first_page, pages }
     }
 }
@@ -136,6 +137,16 @@ pub(super) struct GuideSize {
 impl Run {
     /// Reads the head of the summary, or else the footer.
     pub(super) fn open(directory: &Path, info: RunInfo, salt: u64) -> Result<Self, StoreError> {
+        Self::open_within(directory, info, salt, index_memory() / 2)
+    }
+
+    /// Of a footer above `footer_bytes_max` it keeps only what the head of a summary would have.
+    pub(super) fn open_within(
+        directory: &Path,
+        info: RunInfo,
+        salt: u64,
+        footer_bytes_max: u64,
+    ) -> Result<Self, StoreError> {
         let path = path_of(directory, info.number);
         let file = Arc::new(File::open(&path).map_err(read_error(&path, 0))?);
         let length = file.metadata().map_err(read_error(&path, 0))?.len();
@@ -146,14 +157,17 @@ impl Run {
             return Ok(Self { info, path, file, salt, sections, guide: Guide::Summary(summary) });
         }
         let at = info.footer_at();
-        let mut footer = vec![0; (info.bytes - at) as usize];
-        read_at(&file, &mut footer, at, Wait::Allowed).map_err(read_error(&path, at))?;
-        if xxh3_64_with_seed(&footer, salt) != info.checksum {
-            return Err(corrupt(&path, at, "its checksum does not match"));
-        }
+        let fits = info.bytes - at <= footer_bytes_max;
+        let step = |family| if fits { 1 } else { summary::pages_per_part(family) };
         let (sections, footers) =
-            footer::decode(&footer).map_err(|error| corrupt(&path, at, error.to_string()))?;
-        Ok(Self { info, path, file, salt, sections, guide: Guide::Footer(footers.into()) })
+            footer::read(&file, info, salt, step).map_err(read_error(&path, at))?;
+        let guide = if fits {
+            Guide::Footer(footers.into())
+        } else {
+            let fences = footers.into_iter().map(|footer| footer.fences);
+            Guide::Summary(Summary::without_file(&sections, fences))
+        };
+        Ok(Self { info, path, file, salt, sections, guide })
     }
 
     fn seed(&self) -> u64 {
@@ -174,10 +188,14 @@ impl Run {
         found: &mut Vec<Entry>,
     ) -> Result<(), StoreError> {
         let bounds = key_bounds(key..=key);
-        for number in self.pages(family, &bounds, Some(hash), wait)? {
-            let mut page = [[0; PAGE_BYTES]];
-            self.read_pages(number, &mut page, wait)?;
-            self.decode_page(number, &page[0], &bounds, found)?;
+        let numbers = self.pages(family, &bounds, Some(hash), wait)?;
+        // Nearly always there is no page, or one. Without an intact summary there are those of a whole part.
+        for first in numbers.clone().step_by(PAGES_TOGETHER as usize) {
+            let mut pages = vec![[0; PAGE_BYTES]; PAGES_TOGETHER.min(numbers.end - first) as usize];
+            self.read_pages(first, &mut pages, wait)?;
+            for (number, page) in (first..).zip(&pages) {
+                self.decode_page(number, page, &bounds, found)?;
+            }
         }
         Ok(())
     }
@@ -225,6 +243,11 @@ impl Run {
         }
     }
 
+    /// The room that a summary of its pages needs.
+    pub(super) fn summary_bytes_max(&self) -> u64 {
+        self.info.bytes / 8
+    }
+
     pub(super) fn guide_size(&self) -> GuideSize {
         match &self.guide {
             Guide::Footer(footers) => GuideSize {
@@ -266,7 +289,7 @@ impl Run {
     pub(super) fn needs_summary(&self) -> bool {
         match &self.guide {
             Guide::Footer(_) => self.info.pages > *LARGE_PAGES,
-            Guide::Summary(summary) => summary.is_damaged(),
+            Guide::Summary(summary) => summary.is_damaged() || !summary.has_file(),
         }
     }
 }

@@ -22,8 +22,6 @@ pub const INDEX_MEMORY_MIB: u64 = 128;
 
 /// One step loads at most so many groups, so that flushes get their turn.
 const STEP_GROUPS: usize = 16;
-/// A summary is about so many times smaller than its run.
-const RUN_TO_SUMMARY: u64 = 8;
 
 static MEMORY_BYTES: AtomicU64 = AtomicU64::new(INDEX_MEMORY_MIB << 20);
 
@@ -59,7 +57,7 @@ impl Index {
             if size.loaded_groups > share {
                 return Some((run, share));
             }
-            if size.loaded_groups < share && !run.has_damaged_summary() {
+            if size.loaded_groups < share && !run.needs_summary() {
                 growing = growing.or(Some((run, share.min(size.loaded_groups + STEP_GROUPS))));
             }
         }
@@ -92,14 +90,20 @@ impl Index {
         run: &Run,
         should_continue: &dyn Fn() -> bool,
     ) -> Result<Run, StoreError> {
-        check_room(&self.directory.path, RESERVE_BYTES + run.info.bytes / RUN_TO_SUMMARY)
+        check_room(&self.directory.path, RESERVE_BYTES + run.summary_bytes_max())
             .map_err(io_error("writing", &self.directory.path))?;
         let summary = {
             let saved = self.saved.lock();
             saved.as_ref().ok_or_else(replaced_error)?;
             run.begin_summary()?
         };
-        summary.write(should_continue)
+        summary.write(should_continue).inspect_err(|_| {
+            // After a replacement, the path may be that of another index's summary.
+            if let Some(_manifest) = &*self.saved.lock() {
+                // Ignore errors: the next attempt removes it too.
+                let _ = std::fs::remove_file(run.summary_path());
+            }
+        })
     }
 
     /// Lets reads use this copy of a run, unless the run was merged meanwhile.

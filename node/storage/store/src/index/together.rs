@@ -53,7 +53,7 @@ pub(super) struct Files {
 }
 
 impl Files {
-    fn of(tables: &Tables) -> Self {
+    pub(super) fn of(tables: &Tables) -> Self {
         Self { runs: tables.runs.clone(), row_bytes: tables.file_end(), cached: HashMap::new() }
     }
 }

@@ -148,7 +148,7 @@ impl Index {
         if !memtable.rows.is_empty() {
             let writer = self.begin_run(saved, &[])?;
             let path = writer.path.clone();
-            let run = write_run(writer, |family| FamilyEntries {
+            let run = write_run(writer, &|| true, |family| FamilyEntries {
                 filter_keys: memtable.count(family) as u64,
                 entries: memtable.sorted(family).into_iter().map(Ok),
             });
@@ -207,13 +207,13 @@ impl Index {
         runs: &[Arc<Run>],
         should_continue: &dyn Fn() -> bool,
     ) -> Result<(), StoreError> {
-        let bytes: u64 = runs.iter().map(|run| run.disk_bytes()).sum();
+        let bytes: u64 = runs.iter().map(|run| run.info.bytes + run.summary_bytes_max()).sum();
         check_room(&self.directory.path, RESERVE_BYTES + bytes)
             .map_err(io_error("merging", &self.directory.path))?;
         let writer =
             self.begin_run(self.saved.lock().as_mut().ok_or_else(replaced_error)?, runs)?;
         let path = writer.path.clone();
-        let run = write_run(writer, |family| FamilyEntries {
+        let run = write_run(writer, should_continue, |family| FamilyEntries {
             filter_keys: runs.iter().map(|run| run.count(family)).sum(),
             entries: entries_to_merge(runs, family, should_continue),
         });
@@ -288,11 +288,12 @@ pub(super) struct FamilyEntries<E> {
 
 pub(super) fn write_run<E: Iterator<Item = Result<Entry, StoreError>>>(
     mut writer: RunWriter,
+    should_continue: &dyn Fn() -> bool,
     mut entries_of: impl FnMut(Family) -> FamilyEntries<E>,
 ) -> Result<Arc<Run>, StoreError> {
     for family in Family::ALL {
         let FamilyEntries { filter_keys, entries } = entries_of(family);
         writer.add_family(filter_keys, entries)?;
     }
-    writer.finish().map(Arc::new)
+    writer.finish(should_continue).map(Arc::new)
 }

@@ -1,22 +1,14 @@
 //! Reads a run and its summary from the disk, and compares them with their checksums.
 
 use cairn_base::files::open_uncached;
-use xxhash_rust::xxh3::Xxh3;
 
 use super::{
-    Guide, Run,
+    Guide, Run, footer,
     page::PAGE_BYTES,
-    scan::{PAGES_TOGETHER, Pages},
+    scan::Pages,
     summary::{GROUP_BYTES, Summary},
 };
-use crate::{
-    StoreError,
-    files::{corrupt, read_error},
-    index::{
-        entry::position_bounds,
-        file::{Wait, read_at},
-    },
-};
+use crate::{StoreError, files::read_error, index::entry::position_bounds};
 
 impl Run {
     /// Checks the pages from one on, and then the footer and the summary. `has_read` is as in
@@ -43,32 +35,15 @@ impl Run {
             }
         }
         let has_read = |bytes| has_read(self.info.pages, bytes);
-        if run.check_footer(&has_read)?
+        let footer = footer::check(&run.file, self.info, self.salt, &has_read);
+        if footer.map_err(read_error(&self.path, self.info.footer_at()))?
+            && !self.needs_summary()
             && let Guide::Summary(summary) = &self.guide
             && !self.is_summary_intact(&has_read)
         {
             summary.note_damage();
         }
         Ok(())
-    }
-
-    /// Returns whether `has_read` has let it end.
-    fn check_footer(&self, has_read: &dyn Fn(u64) -> bool) -> Result<bool, StoreError> {
-        let piece_bytes = PAGES_TOGETHER * PAGE_BYTES as u64;
-        let mut hasher = Xxh3::with_seed(self.salt);
-        for at in (self.info.footer_at()..self.info.bytes).step_by(piece_bytes as usize) {
-            let mut piece = vec![0; piece_bytes.min(self.info.bytes - at) as usize];
-            read_at(&self.file, &mut piece, at, Wait::Allowed)
-                .map_err(read_error(&self.path, at))?;
-            hasher.update(&piece);
-            if !has_read(piece.len() as u64) {
-                return Ok(false);
-            }
-        }
-        if hasher.digest() != self.info.checksum {
-            return Err(corrupt(&self.path, self.info.footer_at(), "its checksum does not match"));
-        }
-        Ok(true)
     }
 
     fn is_summary_intact(&self, has_read: &dyn Fn(u64) -> bool) -> bool {

@@ -29,7 +29,6 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::{
     RunInfo, Section,
     fence::{self, Fence},
-    footer::read_arrays,
     page::checksum,
     writer::Appender,
 };
@@ -55,7 +54,7 @@ type Part = [u8; PART_BYTES];
 
 /// The number of pages that one part covers. With point lookups the rest of the part is the filter, which then has
 /// about 13 bits for a key, and lets one of 100 absent keys pass.
-fn pages_per_part(family: Family) -> u64 {
+pub(super) fn pages_per_part(family: Family) -> u64 {
     match (family.has_point_lookups(), cfg!(test)) {
         (true, false) => 32,
         (false, false) => ((PART_BYTES - FENCES_AT) / size_of::<Fence>()) as u64,
@@ -84,9 +83,21 @@ struct FamilyParts {
     fences: Vec<Fence>,
 }
 
+impl FamilyParts {
+    fn of_all(sections: &[Section], fences: impl Iterator<Item = Vec<Fence>>) -> Vec<Self> {
+        let mut end = 0;
+        let of_family = |(section, fences): (&Section, Vec<Fence>)| {
+            end += fences.len();
+            Self { pages: section.pages, first: end - fences.len(), fences }
+        };
+        sections.iter().zip(fences).map(of_family).collect()
+    }
+}
+
 #[derive(Debug)]
 struct SummaryFile {
-    file: File,
+    /// `None` if it is missing.
+    file: Option<File>,
     /// The seed of its checksums.
     seed: u64,
     families: Vec<FamilyParts>,
@@ -102,9 +113,21 @@ pub(super) struct Summary {
 }
 
 impl Summary {
-    fn new(file: File, seed: u64, families: Vec<FamilyParts>) -> Self {
+    fn new(file: Option<File>, seed: u64, families: Vec<FamilyParts>) -> Self {
         let shared = SummaryFile { file, seed, families, is_damaged: AtomicBool::new(false) };
         Self { shared: Arc::new(shared), loaded: Vec::new() }
+    }
+
+    /// Stands in for a missing summary, with the first fences of the parts that it would have.
+    pub(super) fn without_file(
+        sections: &[Section],
+        fences: impl Iterator<Item = Vec<Fence>>,
+    ) -> Self {
+        Self::new(None, 0, FamilyParts::of_all(sections, fences))
+    }
+
+    pub(super) fn has_file(&self) -> bool {
+        self.shared.file.is_some()
     }
 
     /// Reads the head. `None` if the file is missing or damaged, or is that of another run.
@@ -124,17 +147,15 @@ impl Summary {
             return None;
         }
         let mut sections = Vec::new();
-        let mut families = Vec::new();
-        let mut first = 0;
+        let mut fences = Vec::new();
         for family in Family::ALL {
             let section = Section::after(&sections, reader.u64().ok()?, reader.u64().ok()?);
-            let parts = section.pages.div_ceil(pages_per_part(family));
-            let fences = read_arrays(&mut reader, parts).ok()?;
-            families.push(FamilyParts { pages: section.pages, first, fences });
+            let parts = section.pages.div_ceil(pages_per_part(family)) as usize;
+            fences.push(reader.raw(parts * size_of::<Fence>()).ok()?.as_chunks().0.to_vec());
             sections.push(section);
-            first += parts as usize;
         }
-        Some((sections, Self::new(file, seed, families)))
+        let families = FamilyParts::of_all(&sections, fences.into_iter());
+        Some((sections, Self::new(Some(file), seed, families)))
     }
 
     /// The pages of a family that may have entries within bounds. `hash` is that of their only key, if they have one.
@@ -200,6 +221,7 @@ impl Summary {
     /// Reads consecutive parts, and records if they are damaged.
     fn read(&self, first: usize, parts: &mut [Part], wait: Wait) -> io::Result<()> {
         let SummaryFile { file, seed, .. } = &*self.shared;
+        let file = file.as_ref().ok_or(io::ErrorKind::NotFound)?;
         let read = read_at(file, parts.as_flattened_mut(), (first * PART_BYTES) as u64, wait);
         let is_intact = |(number, part): (u64, &Part)| part[..4] == checksum(*seed, number, part);
         let checked = read.and_then(|()| {
@@ -257,24 +279,21 @@ impl Summary {
         (self.parts() * PART_BYTES) as u64
     }
 
-    /// Gives the fences of all pages of a family to `take`, in order.
-    pub(super) fn for_fences(
-        &self,
-        family: Family,
-        mut take: impl FnMut(&[Fence]) -> io::Result<()>,
-    ) -> io::Result<()> {
+    /// The fences of all pages of a family in order, those of some parts at a time.
+    pub(super) fn fences(&self, family: Family) -> impl Iterator<Item = io::Result<Vec<Fence>>> {
         let FamilyParts { first, fences, .. } = &self.shared.families[family as usize];
-        let mut part = [[0; PART_BYTES]];
-        for number in 0..fences.len() {
-            self.read(first + number, &mut part, Wait::Allowed)?;
-            take(fences_in(&part[0], &self.covered(family, number)))?;
-        }
-        Ok(())
+        (0..fences.len()).step_by(GROUP_PARTS).map(move |start| {
+            let mut parts = vec![[0; PART_BYTES]; GROUP_PARTS.min(fences.len() - start)];
+            self.read(first + start, &mut parts, Wait::Allowed)?;
+            let of_part = |(number, part)| fences_in(part, &self.covered(family, number));
+            Ok((start..).zip(&parts).flat_map(of_part).copied().collect())
+        })
     }
 
     /// Completes the file of a [`SummaryWriter`].
     pub(super) fn write_head(&self, sections: &[Section], run_checksum: u64) -> io::Result<()> {
         let SummaryFile { file, seed, families, .. } = &*self.shared;
+        let file = file.as_ref().expect("a writer has made the file");
         let mut head = Writer::tagged(TAG);
         head.u64(run_checksum);
         for (section, parts) in sections.iter().zip(families) {
@@ -356,6 +375,6 @@ impl SummaryWriter {
     /// The summary, whose file lacks its head until [`Summary::write_head`].
     pub(super) fn finish(self) -> io::Result<Summary> {
         assert_eq!(self.families.len(), Family::ALL.len(), "a summary covers each family");
-        Ok(Summary::new(self.file.finish()?, self.seed, self.families))
+        Ok(Summary::new(Some(self.file.finish()?), self.seed, self.families))
     }
 }

@@ -23,6 +23,7 @@ use crate::{
         PIECE_BYTES,
         entry::{Entry, Family, mix},
         filter, write_synced,
+        writing::cut_short,
     },
 };
 
@@ -158,23 +159,22 @@ impl RunWriter {
         Ok(())
     }
 
-    /// Ends and syncs the files.
-    pub(in crate::index) fn finish(self) -> Result<Run, StoreError> {
-        let path = self.path.clone();
-        self.write_footer().map_err(io_error("writing", &path))
-    }
-
-    fn write_footer(self) -> io::Result<Run> {
+    /// Ends and syncs the files. It gives up once `should_continue` returns false.
+    pub(in crate::index) fn finish(
+        self,
+        should_continue: &dyn Fn() -> bool,
+    ) -> Result<Run, StoreError> {
         let Self { number, path, mut file, salt, sections, guide, pages } = self;
         assert_eq!(sections.len(), Family::ALL.len(), "a run has a section for each family");
+        let failed = io_error("writing", &path);
         let guide = match guide {
             GuideWriter::Footer(footers) => Guide::Footer(footers.into()),
-            GuideWriter::Summary(summary) => Guide::Summary(summary.finish()?),
+            GuideWriter::Summary(summary) => Guide::Summary(summary.finish().map_err(&failed)?),
         };
         let mut hasher = Xxh3::with_seed(salt);
         let mut append = |bytes: &[u8]| {
             hasher.update(bytes);
-            file.append(bytes)
+            file.append(bytes).map_err(&failed)
         };
         for (family, section) in Family::ALL.into_iter().zip(&sections) {
             append(&footer::before_fences(section))?;
@@ -185,16 +185,21 @@ impl RunWriter {
                     append(&footer::after_fences(filter))?;
                 }
                 Guide::Summary(summary) => {
-                    summary.for_fences(family, |fences| append(fences.as_flattened()))?;
+                    for (step, fences) in summary.fences(family).enumerate() {
+                        if step > 0 && !should_continue() {
+                            return Err(cut_short());
+                        }
+                        append(fences.map_err(&failed)?.as_flattened())?;
+                    }
                     append(&footer::after_fences(&[]))?;
                 }
             }
         }
         let info = RunInfo { number, bytes: file.length(), pages, checksum: hasher.digest() };
-        let file = Arc::new(file.finish()?);
+        let file = Arc::new(file.finish().map_err(&failed)?);
         if let Guide::Summary(summary) = &guide {
-            summary.write_head(&sections, info.checksum)?;
+            summary.write_head(&sections, info.checksum).map_err(&failed)?;
         }
-        Ok(Run { info, path, file, salt, sections, guide })
+        Ok(Run { info, path: path.clone(), file, salt, sections, guide })
     }
 }

@@ -205,12 +205,45 @@ fn a_summary_that_is_missing_cut_or_of_another_run_is_made_again() {
         let run = index.run_without_summary().unwrap();
         let steps = AtomicUsize::new(0);
         index.add_summary(&run, &|| steps.fetch_add(1, Relaxed) < 1).unwrap_err();
+        assert!(!path.exists(), "an unfinished summary takes no room");
         summarize_all(&index);
         assert_eq!(fs::read(&path).unwrap(), whole);
         load(&index, PLENTY);
         assert!(reads_per_transfer(&mut model, &index) < 2.1);
     }
     model.check(&reopen(&index.directory));
+}
+
+#[test]
+fn a_footer_that_does_not_fit_is_not_kept_while_its_summary_is_missing() {
+    let scratch = Scratch::in_memory();
+    let (model, index) = with_large_runs(&scratch, &[800]);
+    let whole = Arc::clone(&index.tables.read().runs[0]);
+    fs::remove_file(whole.summary_path()).unwrap();
+    let run = Run::open_within(&index.directory.path, whole.info, index.salt, 100).unwrap();
+    assert_eq!(run.guide_size().fixed_bytes, whole.guide_size().fixed_bytes);
+    index.tables.write().runs = vec![Arc::new(run)];
+    load(&index, PLENTY);
+    model.check(&index);
+    index.check_files(&Default::default(), &Pace::at_once()).unwrap();
+    assert!(!index.run_without_summary().unwrap().has_damaged_summary());
+    summarize_all(&index);
+    assert!(whole.summary_path().exists());
+}
+
+#[test]
+fn a_single_lookup_meets_the_disk_without_the_lock() {
+    let scratch = Scratch::in_memory();
+    let (model, index) = with_large_runs(&scratch, &[800]);
+    let index = Arc::new(index);
+    let were_locked = Arc::new(Mutex::new(Vec::new()));
+    let (locked, seen) = (Arc::clone(&index), Arc::clone(&were_locked));
+    let _disk = ColdDisk::calling(&index.directory.path, move || {
+        seen.lock().push(locked.tables.is_locked());
+    });
+    index.locate(&model.blocks[0].committed[0].id).unwrap().unwrap();
+    // A real disk has the second three in its cache: a part of the summary, a page and the row.
+    assert_eq!(*were_locked.lock(), [false, false, false, true, true, true]);
 }
 
 #[test]
@@ -256,14 +289,19 @@ fn small_runs_are_merged_during_the_merge_of_large_ones() {
     let model = Mutex::new(model);
     let large = index.runs_to_merge(MergeBelow::ANY_SIZE);
     let below = MergeBelow::ANY_SIZE.during(large.iter().map(Arc::as_ref));
+    let steps = AtomicUsize::new(0);
     let meanwhile = || {
+        if steps.fetch_add(1, Relaxed) >= 6 {
+            return true;
+        }
         model.lock().add(&index, (1, 3), 1);
         index.flush().unwrap();
         let small = index.runs_to_merge(below);
         small.is_empty() || index.merge(&small, &|| true).is_ok()
     };
     index.merge(&large, &meanwhile).unwrap();
-    // Each of the six families has flushed once, and the first four of those runs were merged.
+    assert!(steps.load(Relaxed) > Family::ALL.len(), "the footer is written in steps too");
+    // Of six flushed runs, the first four were merged.
     assert_eq!(index.tables.read().runs.len(), 1 + 3);
     assert!(large.iter().all(|run| !run.path.exists() && !run.summary_path().exists()));
     model.lock().check(&reopen(&index.directory));

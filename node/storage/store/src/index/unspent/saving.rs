@@ -149,7 +149,7 @@ impl Index {
         check_room(&self.directory.path, reserve)
             .map_err(io_error("writing", &self.directory.path))?;
         let entries = Box::new(unsaved.entries.iter().copied().map(Ok));
-        let run = self.write_list_run(unsaved.salt, entries, &[])?;
+        let run = self.write_list_run(unsaved.salt, entries, &[], &|| true)?;
         {
             let lists = &mut *self.unspent.lists.write();
             // The lists were discarded meanwhile, and are being built again.
@@ -218,7 +218,7 @@ impl Index {
         let below = below.during(runs.iter().map(Arc::as_ref));
         let should_continue = || should_continue(below);
         let entries = without_pairs(entries_to_merge(&runs, SECTION, &should_continue), &pairs);
-        let written = self.write_list_run(salt, entries, &runs);
+        let written = self.write_list_run(salt, entries, &runs, &should_continue);
         let Some(run) = self.unless_lists_are_damaged(written)? else { return Ok(()) };
         {
             let lists = &mut *self.unspent.lists.write();
@@ -242,6 +242,7 @@ impl Index {
         salt: u64,
         entries: Entries<'_>,
         merged: &[Arc<Run>],
+        should_continue: &dyn Fn() -> bool,
     ) -> Result<Arc<Run>, StoreError> {
         let directory = self.lists_directory();
         let number = {
@@ -259,7 +260,7 @@ impl Index {
         };
         let path = writer.path.clone();
         let mut entries = Some(entries);
-        let run = write_run(writer, |family| {
+        let run = write_run(writer, should_continue, |family| {
             // The other sections stay empty.
             let entries = if family == SECTION { entries.take() } else { None };
             FamilyEntries { filter_keys: 0, entries: entries.into_iter().flatten() }
