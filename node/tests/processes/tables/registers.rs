@@ -6,7 +6,7 @@ use cairn_base::clock;
 use cairn_client::api::time::Zone;
 use serde_json::json;
 
-use crate::{commands::text, trade::Market};
+use crate::{client::Client, commands::text, trade::Market};
 
 #[test]
 fn a_register_keeps_its_acts_its_counts_and_its_values() {
@@ -14,6 +14,7 @@ fn a_register_keeps_its_acts_its_counts_and_its_values() {
     a_repetition_never_undoes_an_act_of_the_authority(&market);
     a_list_agrees_with_its_count(&market);
     an_amount_is_also_a_decimal_string_and_never_negative(&market);
+    the_download_of_a_class_is_imported_unchanged(&market);
 }
 
 fn a_repetition_never_undoes_an_act_of_the_authority(market: &Market) {
@@ -117,4 +118,28 @@ fn an_amount_is_also_a_decimal_string_and_never_negative(market: &Market) {
         market.refuses(import, "-3");
         market.refuses("asset pay bills.csv --asset bill --amount-column due", "-3");
     }
+}
+
+fn the_download_of_a_class_is_imported_unchanged(market: &Market) {
+    let rows = [
+        json!({"phone": "+420123456789", "zip": "12345", "size": {"kg": 1.5, "box": {"in": {"cm": [1, "-"]}}}}),
+        json!({"phone": "'=1", "zip": 12345, "size": {"kg": null}, "note": " a\t@b\r\n", "_id": ""}),
+        json!({"phone": "'tis", "zip": "[1]", "size": {}, "note": "31.12.2026", "new": true, "old": null}),
+    ];
+    market.run("class create contact");
+    market.run("class create copy");
+    market.write("contacts.json", &json!(rows).to_string());
+    market.list("asset import contacts.json --class contact");
+    // The count waits for the search index.
+    assert_eq!(market.run("query assets --class contact --count")["count"], rows.len());
+    let port = market.shell.url.rsplit(':').next().unwrap().parse().unwrap();
+    let (_, file) = Client::new().get(port, "/explorer/classes/contact?format=csv").unwrap();
+    market.write("contacts.csv", &file);
+    market.list("asset import contacts.csv --class copy");
+    let copies = market.list("query assets --class copy");
+    assert_eq!(copies.len(), rows.len());
+    assert!(
+        rows.iter().all(|row| copies.iter().any(|copy| copy["data"] == *row)),
+        "{file}{copies:?}"
+    );
 }

@@ -1,6 +1,6 @@
 //! A table as CSV. It is whole, or it is refused.
 
-use cairn_accounts::csv;
+use cairn_accounts::csv::assets::AssetSheet;
 use cairn_api::pages::ApiError;
 use cairn_api_types::time::Zone;
 
@@ -15,9 +15,6 @@ const COLUMNS_MAX: usize = 500;
 
 /// Most bytes of transactions that are read for a file, and of the file.
 const BYTES_MAX: usize = 32 << 20;
-
-/// The columns before those of the fields.
-const HEAD: [&str; 6] = ["_id", "_state", "_revision", "_time", "_written_by", "_first_issue"];
 
 /// Without it, Excel reads the file in the code page of its system.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
@@ -53,8 +50,8 @@ pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiErro
         }
         lines.push(line);
     }
-    let head = HEAD.map(str::to_owned).into_iter().chain(columns.iter().map(|it| it.join(".")));
-    let mut text = format!("{BYTE_ORDER_MARK}{}", csv::line(&Vec::from_iter(head)));
+    let sheet = AssetSheet::new(&columns, lines.iter().map(Line::data));
+    let mut text = format!("{BYTE_ORDER_MARK}{}", sheet.head());
     for line in &lines {
         let own = [
             line.asset.id.to_string(),
@@ -66,7 +63,7 @@ pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiErro
         ];
         let data = line.data();
         let fields = columns.iter().map(|it| cell(&data, it).unwrap_or_default());
-        text.push_str(&csv::line(&Vec::from_iter(own.into_iter().chain(fields))));
+        text.push_str(&sheet.line(&own, fields, &data));
         if text.len() > BYTES_MAX {
             return Err(too_much());
         }

@@ -375,9 +375,9 @@ async fn a_class_is_a_table_with_filters_an_order_and_a_file() {
     };
     let expected = [
         "_state,_first_issue,serial,status,price,'=note,size.kg",
-        ",12.50,B,sold,9.50,'=1+1,",
-        "frozen,12.50,A,new,10.25,,3",
-        "withdrawn,12.50,C,new,100,,",
+        r#",12.50,B,sold,"9.50",'=1+1,"#,
+        r#"frozen,12.50,A,new,"10.25",,3"#,
+        r#"withdrawn,12.50,C,new,"100",,"#,
     ];
     assert_eq!(Vec::from_iter(file.lines().map(without_keys)), expected);
     register.create(json!({"serial": "D"}), 1).await;
