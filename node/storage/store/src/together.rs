@@ -1,7 +1,12 @@
-//! Independent reads for a service that follows the chain. They do not use the [pool](crate::pool), where they would
-//! delay a commit.
+//! Runs independent reads of a disk at the same time. They do not use the [pool](crate::pool), where they would delay a
+//! commit.
 
-use std::{panic::resume_unwind, thread, time::Duration};
+use std::{
+    panic::resume_unwind,
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
+    thread,
+    time::Duration,
+};
 
 use cairn_base::clock::Stopwatch;
 
@@ -9,10 +14,15 @@ use cairn_base::clock::Stopwatch;
 const SLOW_READ: Duration = Duration::from_micros(50);
 /// The time that reads may lose before further threads are worth starting.
 const PATIENCE: Duration = Duration::from_millis(2);
-const THREADS_MAX: usize = 32;
+/// The most reads that one call has in flight. An SSD or a cloud volume is busy with these.
+const READERS_MAX: usize = 64;
+/// The most threads that all calls together add to their own.
+const ALL_READERS_MAX: usize = 8 * READERS_MAX;
+
+static READERS: AtomicUsize = AtomicUsize::new(0);
 
 /// Calls `read` for each item, and returns the results in their order. Quick reads stay on this thread. Once they prove
-/// slow, the others are divided among threads, which have the name and the priority of this one.
+/// slow, the others are divided among threads.
 pub fn read_together<T: Sync, R: Send>(items: &[T], read: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let mut results = Vec::with_capacity(items.len());
     let watch = Stopwatch::start();
@@ -26,43 +36,87 @@ pub fn read_together<T: Sync, R: Send>(items: &[T], read: impl Fn(&T) -> R + Syn
             break;
         }
     }
-    let rest = &items[results.len()..];
-    if rest.is_empty() {
-        return results;
-    }
-    let read_share = |share: &[T]| share.iter().map(&read).collect::<Vec<R>>();
-    let name = thread::current().name().unwrap_or_default().to_owned();
-    thread::scope(|scope| {
-        let mut shares = Vec::new();
-        for share in rest.chunks(rest.len().div_ceil(THREADS_MAX)) {
-            let builder = thread::Builder::new().name(name.clone());
-            shares.push((share, builder.spawn_scoped(scope, move || read_share(share))));
-        }
-        for (share, started) in shares {
-            results.extend(match started {
-                Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
-                Err(_) => read_share(share),
-            });
-        }
-    });
+    results.extend(read_on_threads(&items[results.len()..], read));
     results
+}
+
+/// Like [`read_together`], for reads that are known to be slow. The new threads have the priority of this one. A thread
+/// costs much less than the read that it waits for.
+pub(crate) fn read_on_threads<T: Sync, R: Send>(
+    items: &[T],
+    read: impl Fn(&T) -> R + Sync,
+) -> Vec<R> {
+    let next = AtomicUsize::new(0);
+    let read_next_items = || {
+        let indexes = std::iter::repeat_with(|| next.fetch_add(1, Relaxed));
+        indexes.map_while(|index| Some((index, read(items.get(index)?)))).collect::<Vec<_>>()
+    };
+    let mut results = thread::scope(|scope| {
+        let start = |_| {
+            // Where the reads are quick after all, the first threads do all the work.
+            let permit = (next.load(Relaxed) < items.len()).then(Permit::take)??;
+            let work = move || {
+                let _permit = permit;
+                read_next_items()
+            };
+            thread::Builder::new().name("read".to_owned()).spawn_scoped(scope, work).ok()
+        };
+        let readers: Vec<_> = (1..READERS_MAX.min(items.len())).map_while(start).collect();
+        let mut results = read_next_items();
+        for reader in readers {
+            results.extend(reader.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        }
+        results
+    });
+    assert_eq!(results.len(), items.len(), "each item is read once");
+    results.sort_unstable_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
+}
+
+/// The right to one of [`ALL_READERS_MAX`] threads.
+struct Permit;
+
+impl Permit {
+    fn take() -> Option<Self> {
+        // The count is restored when the permit is dropped, also if it is not granted.
+        let permit = Self;
+        (READERS.fetch_add(1, Relaxed) < ALL_READERS_MAX).then_some(permit)
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        READERS.fetch_sub(1, Relaxed);
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::HashSet;
+    use parking_lot::{Condvar, Mutex};
 
     use super::*;
 
     #[test]
     fn slow_reads_are_divided_among_threads_and_keep_their_order() {
         let items: Vec<u32> = (0..100).collect();
+        let waiting = (Mutex::new(0), Condvar::new());
         let results = read_together(&items, |item| {
-            thread::sleep(Duration::from_millis(1));
-            (*item, thread::current().id())
+            if *item == 0 {
+                thread::sleep(2 * PATIENCE);
+            } else {
+                let (count, changed) = &waiting;
+                let mut count = count.lock();
+                *count += 1;
+                changed.notify_all();
+                let waited = changed.wait_while_for(
+                    &mut count,
+                    |count| *count < 16,
+                    Duration::from_secs(60),
+                );
+                assert!(!waited.timed_out(), "the reads run in turn");
+            }
+            *item
         });
-        let (order, threads): (Vec<_>, HashSet<_>) = results.into_iter().unzip();
-        assert_eq!(order, items);
-        assert!(threads.len() > THREADS_MAX / 2, "{}", threads.len());
+        assert_eq!(results, items);
     }
 }

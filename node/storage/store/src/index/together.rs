@@ -4,15 +4,7 @@
 //! needs the disk, it asks only the memtables, and *defers* the key. The files never change, so many threads then look
 //! for the deferred keys in them, without the lock. The two answers together are that of the whole index.
 
-use std::{
-    collections::HashMap,
-    hash::Hash,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
-    thread,
-};
+use std::{collections::HashMap, hash::Hash, sync::Arc};
 
 use cairn_ledger::{
     cores::{Cores, OneCore},
@@ -24,16 +16,11 @@ use super::{Index, Tables, entry::output_key, file::Wait, lookups::Lookup, run::
 use crate::{
     StoreError,
     pool::{self, AllCores},
+    together::read_on_threads,
 };
 
-/// The most reads that one call has in flight. An SSD or a cloud volume is busy with these.
-const READERS_MAX: usize = 64;
-/// The most threads that all calls together add to their own.
-const ALL_READERS_MAX: usize = 8 * READERS_MAX;
 /// [`Index::find_together`] releases the lock after so many keys.
 const KEYS_PER_LOCK: usize = 64;
-
-static READERS: AtomicUsize = AtomicUsize::new(0);
 
 /// The first attempt for some keys.
 struct Attempt<V> {
@@ -129,9 +116,9 @@ impl Index {
         if !deferred.is_empty() {
             let files = Files::of(&self.tables.read());
             let lookup = Lookup::in_files(self, &files);
-            let found = read_together(&deferred, |&index| find(&lookup, &keys[index]))?;
+            let found = read_on_threads(&deferred, |&index| find(&lookup, &keys[index]));
             for (index, value) in deferred.into_iter().zip(found) {
-                values[index] = value;
+                values[index] = value?;
             }
         }
         Ok(values)
@@ -170,8 +157,9 @@ impl Index {
 
 /// Adds to a view what the files say of its deferred keys.
 fn complete(view: &mut View, deferred: Reads, files: &Lookup<'_>) -> Result<(), StoreError> {
-    let states = read_together(&deferred.outputs, |at| files.output(at))?;
+    let states = read_on_threads(&deferred.outputs, |at| files.output(at));
     for (at, in_files) in deferred.outputs.iter().zip(states) {
+        let in_files = in_files?;
         let state = view.outputs.get_mut(at).expect("a deferred key has a value");
         // An output and its spender may be in different places, and either may be the newer row.
         if matches!(in_files, OutputState::Spent(_)) || *state == OutputState::Unknown {
@@ -183,69 +171,11 @@ fn complete(view: &mut View, deferred: Reads, files: &Lookup<'_>) -> Result<(), 
     }
     let mut ids = deferred.transactions;
     ids.retain(|id| !view.transactions[id]);
-    let are_committed = read_together(&ids, |id| Ok(files.transaction(id)?.is_some()))?;
-    view.transactions.extend(ids.into_iter().zip(are_committed));
+    let are_committed = read_on_threads(&ids, |id| files.transaction(id).map(|row| row.is_some()));
+    for (id, is_committed) in ids.into_iter().zip(are_committed) {
+        view.transactions.insert(id, is_committed?);
+    }
     Ok(())
-}
-
-/// Calls `read` for each key, on this thread and on new ones, which have its priority. A thread costs much less than
-/// the read that it waits for.
-fn read_together<K: Sync, V: Send>(
-    keys: &[K],
-    read: impl Fn(&K) -> Result<V, StoreError> + Sync,
-) -> Result<Vec<V>, StoreError> {
-    let next = AtomicUsize::new(0);
-    let read_next_keys = || {
-        let mut values = Vec::new();
-        loop {
-            let index = next.fetch_add(1, Relaxed);
-            let Some(key) = keys.get(index) else { return Ok(values) };
-            let value = read(key).inspect_err(|_| next.store(keys.len(), Relaxed))?;
-            values.push((index, value));
-        }
-    };
-    let shares: Vec<Result<_, StoreError>> = thread::scope(|scope| {
-        let start = |_| {
-            // Where the reads are quick, the first threads do all the work.
-            let permit = (next.load(Relaxed) < keys.len()).then(Permit::take)??;
-            let reader = thread::Builder::new().name("read".to_owned());
-            let work = move || {
-                let _permit = permit;
-                read_next_keys()
-            };
-            reader.spawn_scoped(scope, work).ok()
-        };
-        let readers: Vec<_> = (1..READERS_MAX.min(keys.len())).map_while(start).collect();
-        let own = read_next_keys();
-        let ends = readers.into_iter().map(|reader| reader.join());
-        ends.map(|end| end.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .chain([own])
-            .collect()
-    });
-    let mut values = Vec::with_capacity(keys.len());
-    for share in shares {
-        values.extend(share?);
-    }
-    assert_eq!(values.len(), keys.len(), "each key is read once");
-    values.sort_unstable_by_key(|(index, _)| *index);
-    Ok(values.into_iter().map(|(_, value)| value).collect())
-}
-
-/// The right to one of [`ALL_READERS_MAX`] threads.
-struct Permit;
-
-impl Permit {
-    fn take() -> Option<Self> {
-        // The count is restored when the permit is dropped, also if it is not granted.
-        let permit = Self;
-        (READERS.fetch_add(1, Relaxed) < ALL_READERS_MAX).then_some(permit)
-    }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        READERS.fetch_sub(1, Relaxed);
-    }
 }
 
 /// Maps each key to its value from an [`Attempt`].
