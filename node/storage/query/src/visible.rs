@@ -104,6 +104,7 @@ impl StoreReader for VisibleStore {
         fn last_written() -> Height;
         fn block_tree() -> Arc<BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
+        fn view_if_cached(reads: &Reads) -> Option<View>;
         fn header(height: Height) -> Result<Option<Header>, StoreError>;
         fn time_of(height: Height) -> Result<Option<u64>, StoreError>;
         fn prefetch(places: &[Place]);

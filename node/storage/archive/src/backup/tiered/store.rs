@@ -110,6 +110,7 @@ impl StoreReader for TieredStore {
         fn tips() -> watch::Receiver<Height>;
         fn block_tree() -> Arc<BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
+        fn view_if_cached(reads: &Reads) -> Option<View>;
         fn unavailable_because() -> Option<String>;
     }
 
