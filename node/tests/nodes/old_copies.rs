@@ -148,6 +148,23 @@ fn a_validator_waits_for_later_blocks_that_only_the_manifest_shows() {
 }
 
 #[test]
+fn a_validator_waits_for_later_blocks_while_a_page_of_the_manifest_is_lost() {
+    run_in_simulator!();
+    let (mut ledger, later) = behind_the_backup(&["alice"]);
+    let manifest = ledger.directory.join("backup/manifest.json");
+    let intact = fs::read(&manifest).unwrap();
+    let mut fields: serde_json::Value = serde_json::from_slice(&intact).unwrap();
+    fields.as_object_mut().unwrap().remove("checksum");
+    fields["pages"] = vec!["0".repeat(64)].into();
+    fs::write(&manifest, fields.to_string()).unwrap();
+    ledger.nodes[0].start();
+    stays_in_conflict(&mut ledger, "is damaged or out of reach");
+
+    fs::write(&manifest, intact).unwrap();
+    continues_with(&ledger, &later);
+}
+
+#[test]
 fn a_recovery_gives_up_the_blocks_of_a_damaged_backup_only_on_request() {
     run_in_simulator!();
     let (mut ledger, _) = behind_the_backup(&["alice"]);

@@ -257,7 +257,8 @@ impl CheckTask {
         while self.standing() == BackupStanding::Clear {
             sleep(POLL_INTERVAL).await;
             let manifest = self.check.pruner.backup_manifest();
-            let end = manifest.and_then(|manifest| self.check.comparison.unknown_end(&manifest));
+            let end =
+                manifest.and_then(|manifest| self.check.comparison.unknown_end(&manifest.head()));
             if end.is_some() && end != judged {
                 return end;
             }

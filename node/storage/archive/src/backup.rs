@@ -54,7 +54,7 @@ pub use self::{
     encoded_blocks::blocks_at,
     incremental::Checked,
     list::{Listing, list},
-    manifest::{BlocksFile, GENESIS, MANIFEST, Manifest},
+    manifest::{BlocksFile, GENESIS, MANIFEST, Manifest, ManifestHead},
     notice::Notice,
     place::{Place, Traffic},
     rebuild::{Rebuild, Rebuilt},

@@ -117,7 +117,13 @@ impl Error {
 
     /// Whether a place has refused a read, or has not answered. The file may be intact.
     pub(crate) fn is_unreadable(&self) -> bool {
-        matches!(self, Self::File { fault, .. } if matches!(**fault, FileFault::Unreadable(_)))
+        self.is_archived()
+            || matches!(self, Self::File { fault, .. } if matches!(**fault, FileFault::Unreadable(_)))
+    }
+
+    /// Whether a file stays unreadable until a person brings it back.
+    pub(crate) fn is_archived(&self) -> bool {
+        matches!(self, Self::File { fault, .. } if matches!(**fault, FileFault::Archived(_)))
     }
 
     /// The damage that this error proves; any other error is passed on.
@@ -230,6 +236,11 @@ pub enum BackupFault {
 pub enum FileFault {
     #[error("cannot be read: {0}")]
     Unreadable(String),
+    /// The bucket has moved it to an archive class.
+    #[error("cannot be read: {0}")]
+    Archived(String),
+    #[error("was written, and the place returns other bytes")]
+    StoredWrongly,
     #[error("cannot be written: {0}")]
     Unwritable(String),
     #[error("cannot be removed: {0}")]
@@ -288,6 +299,8 @@ pub enum ManifestDefect {
     FileName(String),
     #[error("{0:?} is no hash of a page")]
     PageName(String),
+    #[error("its page {0} is too large")]
+    PageSize(String),
     #[error("its page {file} {defect}")]
     Page { file: String, defect: Defect },
     #[error("it says height {stated}, and its files end at {end}")]

@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc, thread};
 
 use cairn_archive::{
     Error,
-    backup::{Backup, Manifest, Place, blocks_at},
+    backup::{ManifestHead, Place, blocks_at},
     error::BackupFault,
 };
 use cairn_chain::requests::CertifiedHeader;
@@ -26,6 +26,8 @@ pub(super) struct BackupEnd {
     height: Height,
     /// The id of that block; `None` if the manifest does not name it, as after damage.
     block: Option<BlockId>,
+    /// Whether the manifest lists a change of the validators at the height of this chain's last recovery.
+    lists_last_recovery: bool,
 }
 
 /// The result of a comparison.
@@ -86,22 +88,23 @@ impl Comparison {
     }
 
     /// The end of a backup; `None` if its manifest shows that the store has all its blocks, or names another chain.
-    pub(super) fn unknown_end(&self, manifest: &Manifest) -> Option<BackupEnd> {
+    pub(super) fn unknown_end(&self, manifest: &ManifestHead) -> Option<BackupEnd> {
         let height = Height(manifest.height);
-        let block = (manifest.certified == manifest.height).then_some(manifest.block);
+        let block = manifest.block;
+        let lists_last_recovery = manifest.changes.contains(&self.last_recovery().0);
         let own = || block_in_place(|| self.store.header(height)).ok().flatten();
         let is_known = manifest.chain_id != self.store.tip().chain.to_string()
             || height <= self.store.pruned_to()
             || own().is_some_and(|header| Some(header.id()) == block);
-        (!is_known).then_some(BackupEnd { height, block })
+        (!is_known).then_some(BackupEnd { height, block, lists_last_recovery })
     }
 
     /// Reads the manifest for [`Self::unknown_end`].
     pub(super) async fn read_unknown_end(&self) -> Result<Option<BackupEnd>, Inconclusive> {
         let place = self.place.clone();
         let mut opened = download(move |send| {
-            let backup = Place::open(&place, |_, _| {}).and_then(Backup::open);
-            send(backup.map(|backup| backup.manifest().clone()).map_err(Inconclusive::from));
+            let head = Place::open(&place, |_, _| {}).and_then(|place| ManifestHead::read(&place));
+            send(head.map_err(Inconclusive::from));
         });
         match opened.next().await {
             Ok(manifest) => Ok(self.unknown_end(&manifest)),
@@ -146,7 +149,7 @@ impl Comparison {
         let proven = match next {
             _ if has_last => end.height,
             Ok(()) => tip.height.next(),
-            Err(Inconclusive::Unreadable(why)) if self.has_last_recovery().await => {
+            Err(Inconclusive::Unreadable(why)) if self.has_last_recovery(end).await => {
                 return Err(Inconclusive::Listed { last: end.height, why });
             }
             Err(why) => return Err(why),
@@ -155,16 +158,17 @@ impl Comparison {
     }
 
     /// Whether the backup has the last recovery of this chain, if there is one. Otherwise that recovery may have
-    /// abandoned the backup's later blocks.
-    async fn has_last_recovery(&self) -> bool {
+    /// abandoned the backup's later blocks. The manifest's word counts if the block cannot be read, as without a page.
+    async fn has_last_recovery(&self, end: BackupEnd) -> bool {
         let height = self.last_recovery();
         if height == Height(0) {
             return true;
         }
         let own = self.history.copy(height);
-        self.block(height)
-            .await
-            .is_ok_and(|block| own.is_some_and(|own| own.header == block.header))
+        match self.block(height).await {
+            Ok(block) => own.is_some_and(|own| own.header == block.header),
+            Err(_) => end.lists_last_recovery,
+        }
     }
 
     /// Judges the first block in which the two chains differ, up to `last`.

@@ -20,6 +20,9 @@ use crate::{Error, error::Defect};
 /// No stamp shows that a file of blocks has another size, so the sizes are compared at least this often.
 const LIST_EVERY: Duration = Duration::from_secs(60);
 
+/// Only a download shows that a page is archived, or has other bytes of the same size.
+const DOWNLOAD_EVERY: Duration = Duration::from_secs(3600);
+
 /// A backup that is looked at again and again. It parses the manifest only when that has changed.
 #[derive(Default)]
 pub struct Inspection {
@@ -31,6 +34,8 @@ struct Seen {
     /// The content of the manifest's file.
     text: Vec<u8>,
     pages: Vec<Page>,
+    pages_stamp: Option<Stamp>,
+    downloaded: Stopwatch,
     manifest: Arc<Manifest>,
     stamps: Option<Vec<Stamp>>,
     listed: Stopwatch,
@@ -40,14 +45,15 @@ impl Inspection {
     /// The manifest, as [`list`] returns it.
     pub fn list(&mut self, place: &Place) -> Result<Arc<Manifest>, Error> {
         // The stamps come first, so that a change meanwhile shows the next time.
-        let mut stamps: Option<Vec<_>> =
+        let stamps: Option<Vec<_>> =
             [MANIFEST, GENESIS, BLOCKS].into_iter().map(|it| place.stamp(it)).collect();
-        if let Some(stamps) = &mut stamps {
-            stamps.extend(place.stamp(PAGES));
-        }
+        let pages_stamp = place.stamp(PAGES);
         let is_current = |it: &&Seen| {
             stamps.is_some() && it.stamps == stamps && it.listed.elapsed() < LIST_EVERY
         };
+        self.last.take_if(|last| {
+            last.pages_stamp != pages_stamp || last.downloaded.elapsed() >= DOWNLOAD_EVERY
+        });
         if let Some(last) = self.last.as_ref().filter(is_current) {
             return Ok(Arc::clone(&last.manifest));
         }
@@ -56,13 +62,21 @@ impl Inspection {
         let found = place.get(MANIFEST)?;
         let is_unchanged = |last: &Seen| {
             found.as_ref().is_some_and(|found| found.content == last.text)
-                && last.pages.iter().all(|page| page.is_intact(place))
+                && last.pages.iter().all(|page| page.is_present(place).unwrap_or(false))
         };
         let now = if let Some(last) = last.filter(is_unchanged) {
             Seen { stamps, listed, ..last }
         } else if let Some(stored) = StoredManifest::load(place, found)? {
             let StoredManifest { manifest, pages, version } = stored;
-            Seen { text: version.content, pages, manifest: Arc::new(manifest), stamps, listed }
+            Seen {
+                text: version.content,
+                pages,
+                pages_stamp,
+                downloaded: Stopwatch::start(),
+                manifest: Arc::new(manifest),
+                stamps,
+                listed,
+            }
         } else {
             return Ok(Arc::new(list(place)?.manifest));
         };

@@ -30,7 +30,7 @@ impl Writer<'_, '_> {
                 }
                 examined += 1;
                 self.check_interrupt()?;
-                if self.unless_unreadable(self.lists_parts(&file))? == Some(false) {
+                if self.unless_archived(self.lists_parts(&file))? == Some(false) {
                     self.write_in_parts(&file)?;
                 }
             }
@@ -45,7 +45,7 @@ impl Writer<'_, '_> {
     }
 
     fn write_in_parts(&mut self, file: &BlocksFile) -> Result<(), Error> {
-        let Some(records) = self.unless_unreadable(content(self.place, file))? else {
+        let Some(records) = self.unless_archived(content(self.place, file))? else {
             return Ok(());
         };
         self.replace_files(self.manifest.clone(), std::slice::from_ref(file), &records)

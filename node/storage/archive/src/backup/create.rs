@@ -164,6 +164,7 @@ impl Writer<'_, '_> {
         }
         // A chain without blocks has a backup, too.
         self.file.replace(&self.manifest)?;
+        self.file.renew_pages()?;
         if gaps.is_empty() {
             return Ok(());
         }
@@ -178,7 +179,10 @@ impl Writer<'_, '_> {
         for step in [Self::merge, Self::index_merged, Self::convert] {
             let Err(error) = step(self) else { continue };
             let can_wait = match &error {
-                Error::Damaged { damage, .. } => !self.manifest.lists(&damage.file),
+                // Another command may remove a new file before the manifest lists it.
+                Error::Damaged { damage, .. } => {
+                    matches!(damage.defect, Defect::Missing) && !self.manifest.lists(&damage.file)
+                }
                 _ => error.is_unwritable() || error.is_unreadable(),
             };
             if !can_wait {

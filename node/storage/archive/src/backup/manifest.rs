@@ -95,6 +95,29 @@ pub struct Manifest {
     has_checksum: bool,
 }
 
+/// What `manifest.json` says about the end of a backup, without its pages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ManifestHead {
+    /// The id of the chain.
+    pub chain_id: String,
+    /// The last block.
+    pub height: u64,
+    /// The id of that block; `None` if it is not certified, as after damage.
+    pub block: Option<BlockId>,
+    /// The certified blocks that changed the validators.
+    pub changes: Vec<u64>,
+}
+
+impl ManifestHead {
+    pub(super) fn parse(text: &[u8], place: &Place) -> Result<Self, Error> {
+        let (manifest, hashes) = Manifest::parse_fields(text, place)?;
+        if hashes.is_empty() {
+            manifest.check_list().map_err(|defect| manifest_damaged(place, defect))?;
+        }
+        Ok(manifest.head())
+    }
+}
+
 /// The result of the last incremental verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Incremental {
@@ -189,6 +212,20 @@ impl Manifest {
 
     /// Also reads the pages that the text names, and returns them.
     pub(super) fn parse(text: &[u8], place: &Place) -> Result<(Self, Vec<Page>), Error> {
+        let (mut manifest, hashes) = Self::parse_fields(text, place)?;
+        let unpaged = std::mem::take(&mut manifest.files);
+        let mut pages = Vec::new();
+        for sha256 in hashes {
+            pages.push(Page::read(place, sha256, &mut manifest.files)?);
+        }
+        manifest.files.extend(unpaged);
+        manifest.check_list().map_err(|defect| manifest_damaged(place, defect))?;
+        manifest.lower_verified(manifest.height);
+        Ok((manifest, pages))
+    }
+
+    /// The manifest without the files of its pages, and the hashes of those pages.
+    fn parse_fields(text: &[u8], place: &Place) -> Result<(Self, Vec<String>), Error> {
         let fail = |defect| manifest_damaged(place, defect);
         let mut fields: Value =
             serde_json::from_slice(text).map_err(|it| fail(ManifestDefect::Syntax(it)))?;
@@ -208,32 +245,29 @@ impl Manifest {
         if manifest.format == FORMAT {
             manifest.format = manifest.erased_to.map_or(1, |_| FORMAT_WITH_ERASURES);
         }
-        let unpaged = std::mem::take(&mut manifest.files);
-        let mut pages = Vec::new();
-        for sha256 in hashes.unwrap_or_default() {
-            pages.push(Page::read(place, sha256, &mut manifest.files)?);
+        Ok((manifest, hashes.unwrap_or_default()))
+    }
+
+    fn check_list(&self) -> Result<(), ManifestDefect> {
+        let end = check_files(0, &self.files)?;
+        let mut given_up = self.superseded.keys().chain(self.redundant.keys());
+        if let Some(name) = given_up.find(|name| !self.is_leftover(name)) {
+            return Err(ManifestDefect::FileName(name.clone()));
         }
-        manifest.files.extend(unpaged);
-        let mut next = 1;
-        for file in &manifest.files {
-            if file.first != next || file.last < file.first {
-                return Err(fail(ManifestDefect::Gap(next)));
-            }
-            // Files are written and removed by these names, and others may write to the place.
-            if !file.has_valid_name() {
-                return Err(fail(ManifestDefect::FileName(file.name.clone())));
-            }
-            next = file.last.saturating_add(1);
+        if self.height != end {
+            return Err(ManifestDefect::Height { stated: self.height, end });
         }
-        let mut given_up = manifest.superseded.keys().chain(manifest.redundant.keys());
-        if let Some(name) = given_up.find(|it| !manifest.is_leftover(it)) {
-            return Err(fail(ManifestDefect::FileName(name.clone())));
+        Ok(())
+    }
+
+    /// What it says about the end of the backup.
+    pub fn head(&self) -> ManifestHead {
+        ManifestHead {
+            chain_id: self.chain_id.clone(),
+            height: self.height,
+            block: (self.certified == self.height).then_some(self.block),
+            changes: self.changes.clone(),
         }
-        if manifest.height != next - 1 {
-            return Err(fail(ManifestDefect::Height { stated: manifest.height, end: next - 1 }));
-        }
-        manifest.lower_verified(manifest.height);
-        Ok((manifest, pages))
     }
 
     /// The content of the file, if these pages have the first files.
@@ -467,6 +501,21 @@ impl Manifest {
     pub fn bytes(&self) -> u64 {
         self.files.iter().map(|file| file.bytes).sum()
     }
+}
+
+/// Checks that files follow block `end` without a gap, and returns their last block.
+pub(super) fn check_files(mut end: u64, files: &[BlocksFile]) -> Result<u64, ManifestDefect> {
+    for file in files {
+        if Some(file.first) != end.checked_add(1) || file.last < file.first {
+            return Err(ManifestDefect::Gap(end.saturating_add(1)));
+        }
+        // Files are written and removed by these names, and others may write to the place.
+        if !file.has_valid_name() {
+            return Err(ManifestDefect::FileName(file.name.clone()));
+        }
+        end = file.last;
+    }
+    Ok(end)
 }
 
 /// The error for a manifest that cannot be used.

@@ -3,7 +3,7 @@
 //! A command replaces only the version that it has read. If another command was faster, it begins again.
 
 use super::{
-    manifest::{BlocksFile, MANIFEST, Manifest},
+    manifest::{BlocksFile, MANIFEST, Manifest, ManifestHead},
     pages::{self, Page},
     place::{FileVersion, Place},
 };
@@ -46,6 +46,14 @@ impl StoredManifest {
     }
 }
 
+impl ManifestHead {
+    /// Reads only `manifest.json`, so a lost page hides no height.
+    pub fn read(place: &Place) -> Result<Self, Error> {
+        let version = place.get(MANIFEST)?.ok_or_else(|| absent(place))?;
+        Self::parse(&version.content, place)
+    }
+}
+
 impl<'a> ManifestFile<'a> {
     pub(super) fn read(place: &'a Place) -> Result<Self, Error> {
         let stored = StoredManifest::load(place, place.get(MANIFEST)?)?;
@@ -78,18 +86,12 @@ impl<'a> ManifestFile<'a> {
     }
 
     pub(super) fn existing(&self) -> Result<Manifest, Error> {
-        let place = self.place;
-        self.manifest().cloned().ok_or_else(|| {
-            if self.is_lost() {
-                return place.fail(MANIFEST, FileFault::ManifestMissing);
-            }
-            place.fail_whole(BackupFault::Missing)
-        })
+        self.manifest().cloned().ok_or_else(|| absent(self.place))
     }
 
     /// Whether the place has files of blocks, and no manifest.
     pub(super) fn is_lost(&self) -> bool {
-        self.stored.is_none() && BlocksFile::found_in(self.place).is_ok_and(|it| !it.is_empty())
+        self.stored.is_none() && has_blocks(self.place)
     }
 
     /// Fails in a bucket with a retention policy, where a deletion would hide files that it cannot remove.
@@ -119,13 +121,25 @@ impl<'a> ManifestFile<'a> {
     pub(super) fn restore_pages(&mut self) -> Result<(), Error> {
         let mut present = Vec::new();
         for page in self.pages() {
-            present.extend(self.place.size(&page.name())?.map(|_| page.clone()));
+            if page.is_present(self.place)? {
+                present.push(page.clone());
+            }
         }
-        if present.len() == self.pages().len() {
+        self.rewrite_pages_except(&present)
+    }
+
+    /// Writes old pages again, before a lifecycle rule archives them.
+    pub(super) fn renew_pages(&mut self) -> Result<(), Error> {
+        let recent = Vec::from_iter(self.pages().iter().filter(|page| page.is_recent()).cloned());
+        self.rewrite_pages_except(&recent)
+    }
+
+    fn rewrite_pages_except(&mut self, kept: &[Page]) -> Result<(), Error> {
+        if kept.len() == self.pages().len() {
             return Ok(());
         }
         let manifest = self.existing()?;
-        self.write(&manifest, pages::write(self.place, &manifest.files, &present)?)
+        self.write(&manifest, pages::write(self.place, &manifest.files, kept)?)
     }
 
     fn write(&mut self, manifest: &Manifest, pages: Vec<Page>) -> Result<(), Error> {
@@ -153,6 +167,18 @@ impl<'a> ManifestFile<'a> {
     fn is_retained(&self) -> bool {
         self.stored.as_ref().is_some_and(|stored| stored.version.is_retained())
     }
+}
+
+/// The error for a place without a manifest.
+fn absent(place: &Place) -> Error {
+    if has_blocks(place) {
+        return place.fail(MANIFEST, FileFault::ManifestMissing);
+    }
+    place.fail_whole(BackupFault::Missing)
+}
+
+fn has_blocks(place: &Place) -> bool {
+    BlocksFile::found_in(place).is_ok_and(|files| !files.is_empty())
 }
 
 #[cfg(test)]

@@ -66,15 +66,15 @@ impl Writer<'_, '_> {
 
     /// Merges as many of the files as one can hold. The manifest has only their compressed sizes.
     ///
-    /// A file that cannot be read ends the group and is final, so that it does not stop later merges.
+    /// An archived file ends the group and is final, so that it does not stop later merges.
     fn merge_files(&mut self, files: &[BlocksFile], is_final: bool) -> Result<(), Error> {
         let mut records = Vec::new();
         let mut count = 0;
-        let mut unreadable = None;
+        let mut archived = None;
         for file in files {
             self.check_interrupt()?;
-            let Some(more) = self.unless_unreadable(content(self.place, file))? else {
-                unreadable = Some(file);
+            let Some(more) = self.unless_archived(content(self.place, file))? else {
+                archived = Some(file);
                 break;
             };
             if count > 0 && records.len() + more.len() > FILE_BYTES {
@@ -85,7 +85,7 @@ impl Writer<'_, '_> {
         }
         let mut manifest = self.manifest.clone();
         if is_final || count < files.len() {
-            manifest.merged_to = unreadable.unwrap_or_else(|| &files[count - 1]).last;
+            manifest.merged_to = archived.unwrap_or_else(|| &files[count - 1]).last;
         }
         if count > 1 {
             return self.replace_files(manifest, &files[..count], &records);
@@ -103,6 +103,14 @@ impl Writer<'_, '_> {
                 Ok(None)
             }
             read => read.map(Some),
+        }
+    }
+
+    /// The same for a step that would never return to the file. It ends at an error that may be transient.
+    pub(super) fn unless_archived<T>(&self, read: Result<T, Error>) -> Result<Option<T>, Error> {
+        match read {
+            Err(error) if !error.is_archived() => Err(error),
+            read => self.unless_unreadable(read),
         }
     }
 

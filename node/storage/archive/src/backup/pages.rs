@@ -1,7 +1,7 @@
 //! The folder `pages/`, which has the earlier files of a long list, so that the manifest stays small.
 //!
 //! A *page* lists consecutive files of blocks, and is named after its hash. Small pages are joined to larger ones, so a
-//! reader needs few requests. A full page is written again only if one of its files is replaced.
+//! reader needs few requests. A full page is written again only if one of its files is replaced, or to renew it.
 //!
 //! A page is written before the manifest that names it, and removed after one that does not. It has a random nonce, so
 //! no command writes a page that another one is about to remove.
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{
-    manifest::{BlocksFile, manifest_damaged},
+    manifest::{BlocksFile, check_files, manifest_damaged},
     place::Place,
 };
 use crate::{
@@ -39,6 +39,15 @@ const PAGE_FILES_MAX: usize = PAGE_FILES_MIN * GROWTH.pow(4);
 /// More than any unpacked page.
 const PAGE_BYTES_MAX: u64 = 512 * PAGE_FILES_MAX as u64;
 
+/// The most files in all pages, which limits a reader's memory. So many merged files have 16 TiB.
+const FILES_MAX: usize = 64 * PAGE_FILES_MAX;
+
+/// More than the name and the hash of any file.
+const ENTRY_BYTES_MAX: usize = 160;
+
+/// An older page is written again. Every backup needs all pages, and a bucket's lifecycle rules archive by age.
+const RENEWED_AFTER_MS: u64 = 7 * 24 * 3600 * 1000;
+
 /// A stored page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Page {
@@ -46,11 +55,17 @@ pub(super) struct Page {
     pub(super) sha256: String,
     /// The positions of its files in the whole list.
     pub(super) files: Range<usize>,
+    /// Of the compressed file.
+    bytes: u64,
+    time_ms: u64,
 }
 
 #[derive(Serialize, Deserialize)]
 struct Content<'a> {
     nonce: String,
+    /// When it was written, in milliseconds since 1970.
+    #[serde(default)]
+    time_ms: u64,
     files: Cow<'a, [BlocksFile]>,
 }
 
@@ -72,26 +87,29 @@ impl Page {
         unpacked.map_err(|error| damaged(place, &sha256, Defect::Compression(error)))?;
         let content: Content<'_> =
             serde_json::from_slice(&text).map_err(|error| fail(ManifestDefect::Syntax(error)))?;
-        // A manifest that repeats a page must not fill the memory.
-        let next = files.last().map_or(1, |file| file.last.saturating_add(1));
-        let is_next = |file: &BlocksFile| file.first == next;
-        let continues = content.files.first().is_some_and(is_next)
-            && content.files.last().is_some_and(|file| file.last >= next);
-        if !continues {
-            return Err(fail(ManifestDefect::Gap(next)));
-        }
+        // A manifest that repeats a page or an entry must not fill the memory.
+        let Content { time_ms, files: own, .. } = content;
         let start = files.len();
-        files.extend(content.files.into_owned());
-        Ok(Self { sha256, files: start..files.len() })
+        let is_long = |file: &BlocksFile| file.name.len() + file.sha256.len() > ENTRY_BYTES_MAX;
+        if own.len() > PAGE_FILES_MAX.min(FILES_MAX - start) || own.iter().any(is_long) {
+            return Err(fail(ManifestDefect::PageSize(name_of(&sha256))));
+        }
+        let end = files.last().map_or(0, |file| file.last);
+        if check_files(end, &own).map_err(fail)? == end {
+            return Err(fail(ManifestDefect::Gap(end.saturating_add(1))));
+        }
+        files.extend(own.into_owned());
+        Ok(Self { sha256, files: start..files.len(), bytes: packed.len() as u64, time_ms })
     }
 
-    pub(super) fn name(&self) -> String {
-        name_of(&self.sha256)
+    /// Whether the place still has a file of its name and size.
+    pub(super) fn is_present(&self, place: &Place) -> Result<bool, Error> {
+        Ok(place.size(&name_of(&self.sha256))? == Some(self.bytes))
     }
 
-    /// Reads the page again, and compares it with its hash.
-    pub(super) fn is_intact(&self, place: &Place) -> bool {
-        download(place, &self.sha256).is_ok()
+    /// Whether it needs no renewal. A time far in the future is from a wrong clock.
+    pub(super) fn is_recent(&self) -> bool {
+        clock::unix_ms().abs_diff(self.time_ms) < RENEWED_AFTER_MS
     }
 
     /// The page at its position in a changed list. `None` if one of its files has changed.
@@ -99,25 +117,31 @@ impl Page {
         let own = &before[self.files.clone()];
         let start = after.partition_point(|file| file.first < own[0].first);
         let files = start..start + own.len();
-        after[start..].starts_with(own).then(|| Self { sha256: self.sha256.clone(), files })
+        after[start..].starts_with(own).then(|| Self { files, ..self.clone() })
     }
 
     /// Writes a page, and reads it back.
     fn write(place: &Place, all: &[BlocksFile], files: Range<usize>) -> Result<Self, Error> {
         let nonce = hex::encode(clock::random::<8>());
-        let content = Content { nonce, files: Cow::Borrowed(&all[files.clone()]) };
+        let time_ms = clock::unix_ms();
+        let content = Content { nonce, time_ms, files: Cow::Borrowed(&all[files.clone()]) };
         let text = serde_json::to_vec(&content).expect("all keys are strings");
         let mut packed = Vec::new();
         let mut encoder = GzEncoder::new(&*text, Compression::default());
         encoder.read_to_end(&mut packed).expect("memory can be read");
-        let page = Self { sha256: hex::encode(Sha256::digest(&packed)), files };
-        let name = page.name();
+        let sha256 = hex::encode(Sha256::digest(&packed));
+        let name = name_of(&sha256);
         place.put(&name, &packed)?;
-        if place.get(&name)?.is_none_or(|stored| stored.content != packed) {
-            let why = "it is missing or changed after the write".to_owned();
+        let Some(stored) = place.get(&name)? else {
+            let why = "it is missing after the write".to_owned();
             return Err(place.fail(&name, FileFault::Unwritable(why)));
+        };
+        if stored.content != packed {
+            // Ignore errors: the damage is the cause to report.
+            let _ = place.remove(&name);
+            return Err(place.fail(&name, FileFault::StoredWrongly));
         }
-        Ok(page)
+        Ok(Self { sha256, files, bytes: packed.len() as u64, time_ms })
     }
 }
 

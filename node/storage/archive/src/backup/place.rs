@@ -20,7 +20,10 @@ use cairn_base::files::{Draft, sync_directory_of};
 use object_store::UpdateVersion;
 use parking_lot::Mutex;
 
-use self::{bucket::Bucket, refusal::reason};
+use self::{
+    bucket::Bucket,
+    refusal::{read_fault, reason},
+};
 use super::{MANIFEST, Notice};
 use crate::{
     Error,
@@ -167,15 +170,15 @@ impl Place {
             Location::Directory(directory) => {
                 directory::unless_missing(fs::read(directory.join(file)))
                     .map(|found| found.map(|content| FileVersion::new(content, None)))
-                    .map_err(|error| error.to_string())
+                    .map_err(|error| FileFault::Unreadable(error.to_string()))
             }
             Location::Bucket(bucket) if file == MANIFEST => {
-                revisions::get(bucket).map_err(|error| reason(&error))
+                revisions::get(bucket).map_err(|error| read_fault(&error))
             }
-            Location::Bucket(bucket) => bucket.get(file).map_err(|error| reason(&error)),
+            Location::Bucket(bucket) => bucket.get(file).map_err(|error| read_fault(&error)),
         };
         self.count(found.iter().flatten().map(|it| it.content.len()).sum());
-        found.map_err(|why| self.fail(file, FileFault::Unreadable(why)))
+        found.map_err(|fault| self.fail(file, fault))
     }
 
     /// The bytes that a file has of a range that is not empty. `None` if the file is not there.
@@ -187,12 +190,14 @@ impl Place {
         let found = match &self.location {
             Location::Directory(directory) => {
                 directory::unless_missing(directory::read_range(&directory.join(file), range))
-                    .map_err(|error| error.to_string())
+                    .map_err(|error| FileFault::Unreadable(error.to_string()))
             }
-            Location::Bucket(bucket) => bucket.get_range(file, range).map_err(|it| reason(&it)),
+            Location::Bucket(bucket) => {
+                bucket.get_range(file, range).map_err(|error| read_fault(&error))
+            }
         };
         self.count(found.iter().flatten().map(Vec::len).sum());
-        found.map_err(|why| self.fail(file, FileFault::Unreadable(why)))
+        found.map_err(|fault| self.fail(file, fault))
     }
 
     /// Writes a file durably, whole or not at all.

@@ -40,8 +40,13 @@ pub(super) fn write_file(
     let packed = compress(records);
     let file = manifest.new_file(first, records, packed.len() as u64);
     place.put(&file.name, &packed)?;
-    if content(place, &file)? != records {
-        return Err(damaged(place, &file, Defect::Changed));
+    let compared = content(place, &file).and_then(|stored| {
+        if stored == records { Ok(()) } else { Err(damaged(place, &file, Defect::Changed)) }
+    });
+    if let Err(Error::Damaged { .. }) = compared {
+        // Ignore errors: the damage is the cause to report.
+        let _ = place.remove(&file.name);
     }
+    compared?;
     Ok(file)
 }

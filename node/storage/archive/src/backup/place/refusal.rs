@@ -5,6 +5,8 @@ use std::{io, iter::successors};
 use object_store::{Error, Result as StoreResult};
 use rustls::CertificateError;
 
+use crate::error::FileFault;
+
 type Cause = dyn std::error::Error + 'static;
 
 /// What the server or the network said, after the kind of error and before the remedy.
@@ -12,7 +14,7 @@ pub(super) fn reason(error: &Error) -> String {
     let (kind, remedy) = match (code(error).as_deref(), error) {
         _ if is_retained(error) => ("the bucket's retention policy protects it: ", ""),
         _ if lacks_bucket(error) => ("there is no such bucket: ", ""),
-        (Some("InvalidObjectState" | "BlobArchived"), _) => (
+        _ if is_archived(error) => (
             "it is in an archive class: ",
             "; bring it back with the cloud's tools, and exempt the place from lifecycle rules",
         ),
@@ -34,6 +36,16 @@ pub(super) fn reason(error: &Error) -> String {
     let line = element(&text, "Message").unwrap_or(&text).split_whitespace();
     let line = line.collect::<Vec<_>>().join(" ");
     format!("{kind}{}{remedy}", line.chars().take(300).collect::<String>())
+}
+
+/// The fault of a failed download.
+pub(super) fn read_fault(error: &Error) -> FileFault {
+    let why = reason(error);
+    if is_archived(error) { FileFault::Archived(why) } else { FileFault::Unreadable(why) }
+}
+
+fn is_archived(error: &Error) -> bool {
+    matches!(code(error).as_deref(), Some("InvalidObjectState" | "BlobArchived"))
 }
 
 /// Whether a retention policy or a hold forbids to replace or remove the object.
@@ -95,4 +107,24 @@ fn causes(error: &Error) -> impl Iterator<Item = &Cause> {
 /// The text of an element of the XML with which the servers answer.
 fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     Some(xml.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_archive_class_counts_as_archived() {
+        let table = [
+            ("InvalidObjectState", true),
+            ("BlobArchived", true),
+            ("SlowDown", false),
+            ("ExpiredToken", false),
+        ];
+        for (code, is_archived) in table {
+            let source = format!("<Code>{code}</Code>").into();
+            let fault = read_fault(&Error::Generic { store: "test", source });
+            assert_eq!(matches!(fault, FileFault::Archived(_)), is_archived, "{code}");
+        }
+    }
 }

@@ -1,6 +1,8 @@
 //! Backups with so many files that the manifest has pages.
 
+use flate2::read::{GzDecoder, GzEncoder};
 use parking_lot::Mutex;
+use sha2::{Digest, Sha256};
 
 use super::*;
 use crate::{
@@ -47,6 +49,26 @@ impl World {
 
     fn fields(&self, name: &str) -> serde_json::Value {
         serde_json::from_slice(&fs::read(self.path(name).join(MANIFEST)).unwrap()).unwrap()
+    }
+
+    /// Replaces a page of backup `a`, as another writer could.
+    fn change_page(&self, at: usize, change: impl FnOnce(&mut serde_json::Value)) {
+        let old = self.pages("a").remove(at);
+        let text = std::io::read_to_string(GzDecoder::new(fs::File::open(&old).unwrap())).unwrap();
+        let mut content: serde_json::Value = serde_json::from_str(&text).unwrap();
+        change(&mut content);
+        let text = content.to_string();
+        let mut packed = Vec::new();
+        GzEncoder::new(text.as_bytes(), flate2::Compression::fast())
+            .read_to_end(&mut packed)
+            .unwrap();
+        let hash = hex::encode(Sha256::digest(&packed));
+        fs::remove_file(old).unwrap();
+        fs::write(self.path(&format!("a/pages/{hash}.gz")), packed).unwrap();
+        let mut fields = self.fields("a");
+        fields.as_object_mut().unwrap().remove("checksum");
+        fields["pages"][at] = hash.into();
+        fs::write(self.path("a").join(MANIFEST), fields.to_string()).unwrap();
     }
 
     /// The pages that the manifest names, which must be all that the place has.
@@ -152,6 +174,7 @@ fn a_lost_or_damaged_page_is_named_and_a_rebuild_replaces_it() {
             };
             assert!(page.ends_with(file));
         }
+        assert_eq!(ManifestHead::read(&place).unwrap().height, 100);
         world.repair("copy", "a").unwrap();
         world.assert_whole("copy");
 
@@ -244,4 +267,84 @@ fn readers_and_writers_at_once_miss_no_page() {
     let read = manifest_file::StoredManifest::load(&place, earlier).unwrap().unwrap();
     assert_eq!(read.manifest.bytes(), before + 41);
     assert_eq!(world.pages("a").len(), 3);
+}
+
+#[test]
+fn a_run_renews_old_pages_before_a_lifecycle_rule_archives_them() {
+    let (world, _) = World::with_pages();
+    world.change_page(1, |content| content["time_ms"] = 1.into());
+    let before = world.pages("a");
+    for _ in 0..2 {
+        world.add_files(&world.place("a")).unwrap();
+        let after = world.pages("a");
+        let kept = Vec::from_iter(before.iter().map(|page| after.contains(page)));
+        assert_eq!(kept, [true, false, true]);
+    }
+    world.assert_whole("a");
+}
+
+#[test]
+fn a_page_is_refused_before_the_next_one_is_read() {
+    type Change = fn(&mut serde_json::Value);
+    let table: [(Change, &str); 5] = [
+        (|files| files[1] = files[0].clone(), "lacks block 2"),
+        (|files| files[1]["name"] = "../member.key".into(), "no file of blocks"),
+        (|files| files[1]["sha256"] = "0".repeat(200).into(), "too large"),
+        (|files| *files = vec![files[0].clone(); 65_537].into(), "too large"),
+        (|files| *files = serde_json::json!([]), "lacks block 1"),
+    ];
+    let (world, _) = World::with_pages();
+    fs::write(world.pages("a").remove(1), "unread").unwrap();
+    let mut intact = None;
+    for (change, defect) in table {
+        world.change_page(0, |content| {
+            *content = intact.get_or_insert_with(|| content.clone()).clone();
+            change(&mut content["files"]);
+        });
+        let error = list(&world.place("a")).err().unwrap();
+        assert!(error.to_string().contains(defect), "{error}");
+    }
+}
+
+#[test]
+fn a_page_that_is_stored_wrongly_fails_also_a_merge() {
+    let (world, _) = World::with_pages();
+    let before = world.pages("a");
+    let directory = world.path("a");
+    let mut manifest = world.manifest("a");
+    manifest.merged_to = 0;
+    ManifestFile::read(&world.place("a")).unwrap().replace(&manifest).unwrap();
+    let mut place = world.place("a");
+    place.before_access = Box::new(move |_, file, access| {
+        let path = directory.join(file);
+        if access == Access::Read && file.starts_with("pages/") && !before.contains(&path) {
+            fs::write(path, "other bytes").unwrap();
+        }
+        Ok(())
+    });
+    assert!(world.run(&place).is_err());
+    assert_eq!(world.pages("a").len(), 3);
+}
+
+#[test]
+fn a_node_downloads_no_page_of_an_unchanged_manifest_and_sees_a_short_one() {
+    let (world, _) = World::with_pages();
+    let mut place = world.place("a");
+    let mut inspection = Inspection::default();
+    inspection.list(&place).unwrap();
+    let downloads = Arc::new(Mutex::new(0));
+    let counter = Arc::clone(&downloads);
+    place.before_access = Box::new(move |_, file, _| {
+        *counter.lock() += usize::from(file.starts_with("pages/"));
+        Ok(())
+    });
+    // Another stamp causes the requests that a bucket gets each minute.
+    let folder = fs::File::open(world.path("a/blocks")).unwrap();
+    folder.set_modified(std::time::UNIX_EPOCH).unwrap();
+    inspection.list(&place).unwrap();
+    assert_eq!(*downloads.lock(), 0);
+
+    fs::write(world.pages("a").remove(1), "short").unwrap();
+    folder.set_modified(std::time::UNIX_EPOCH + std::time::Duration::from_secs(1)).unwrap();
+    assert!(inspection.list(&place).is_err());
 }

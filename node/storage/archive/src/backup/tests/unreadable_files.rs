@@ -6,16 +6,24 @@ use super::*;
 use crate::{backup::place::Access, error::FileFault};
 
 impl World {
-    /// Runs a backup that cannot read some files. Returns its manifest and its notices.
     fn run_without(&self, archived: &[&BlocksFile]) -> Result<(Manifest, String), Error> {
-        let archived: Vec<_> = archived.iter().map(|file| file.name.clone()).collect();
+        self.run_failing(archived, FileFault::Archived)
+    }
+
+    /// Runs a backup that cannot read some files. Returns its manifest and its notices.
+    fn run_failing(
+        &self,
+        files: &[&BlocksFile],
+        fault: fn(String) -> FileFault,
+    ) -> Result<(Manifest, String), Error> {
+        let names: Vec<_> = files.iter().map(|file| file.name.clone()).collect();
         let notices = Arc::new(Mutex::new(String::new()));
         let noted = Arc::clone(&notices);
         let note = move |_: &Place, notice: Notice<'_>| *noted.lock() += &format!("{notice:?}");
         let mut place = Place::open(&self.path("a"), note).unwrap();
         place.before_access = Box::new(move |place, file, access| {
-            if access == Access::Read && archived.iter().any(|name| name == file) {
-                return Err(place.fail(file, FileFault::Unreadable("archived".to_owned())));
+            if access == Access::Read && names.iter().any(|name| name == file) {
+                return Err(place.fail(file, fault("refused".to_owned())));
             }
             Ok(())
         });
@@ -84,5 +92,59 @@ fn damage_that_a_merge_finds_is_repaired_or_reported() {
         } else {
             world.assert_whole("a");
         }
+    }
+}
+
+#[test]
+fn a_file_is_merged_after_a_transient_error() {
+    let (world, _, files) = World::with_small_files();
+    let (manifest, notices) = world.run_failing(&[&files[1]], FileFault::Unreadable).unwrap();
+    assert!(notices.contains(&files[1].name), "{notices}");
+    assert_eq!(manifest.merged_to, 0);
+    assert!(!world.back_up("a").lists(&files[1].name));
+}
+
+#[test]
+fn a_file_is_converted_after_a_transient_error_and_passed_if_archived() {
+    let world = World::new();
+    for _ in 0..6 {
+        let note = hex::encode(cairn_base::clock::random::<30_000>());
+        world.commit(&testing::create(&key(1), &note, &[(&[key(1).public()], 1)]).bytes);
+    }
+    let file = world.back_up("a").files.remove(0);
+    world.write();
+    world.back_up("a");
+    let records = world.records(1, 6);
+    let mut packed = Vec::new();
+    flate2::read::GzEncoder::new(&*records, Default::default()).read_to_end(&mut packed).unwrap();
+    fs::write(world.path("a").join(&file.name), packed).unwrap();
+    Rebuild::open(&world.place("a")).unwrap().run(None, None).unwrap();
+
+    let (manifest, notices) = world.run_failing(&[&file], FileFault::Unreadable).unwrap();
+    assert!(notices.contains(&file.name), "{notices}");
+    assert_eq!(manifest.converted_to, 0);
+    assert_eq!(world.run_without(&[&file]).unwrap().0.converted_to, 7);
+}
+
+#[test]
+fn a_merged_file_that_is_stored_wrongly_fails_the_run_and_is_removed() {
+    for is_lost in [true, false] {
+        let (world, _, files) = World::with_small_files();
+        let before = world.manifest("a");
+        let directory = world.path("a");
+        let mut place = world.place("a");
+        place.before_access = Box::new(move |_, file, access| {
+            if access == Access::Read && before.is_leftover(file) {
+                fs::remove_file(directory.join(file)).unwrap();
+                if !is_lost {
+                    fs::write(directory.join(file), "other bytes").unwrap();
+                }
+            }
+            Ok(())
+        });
+        // Another command may remove a file that is not listed yet.
+        assert_eq!(world.run(&place).is_ok(), is_lost);
+        assert_eq!(world.manifest("a").files, files);
+        world.assert_whole("a");
     }
 }
