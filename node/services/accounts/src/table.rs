@@ -283,7 +283,8 @@ impl Table {
             }
         }
         let value = self.in_tree(key)?;
-        self.cache.write().fill(&miss, key, value.clone());
+        // The value is copied, because it would keep its whole block of the file in memory.
+        self.cache.write().fill(&miss, key, value.as_deref().map(Slice::from));
         Ok(value)
     }
 
