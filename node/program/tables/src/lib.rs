@@ -42,6 +42,6 @@ pub use self::{
     exports::Apostrophes,
     numbers::Decimal,
     options::{Hidden, Options, RowRange, StatedOrder, named_rows, quoted, row_list},
-    payouts::{Payout, Unit, UnitColumn},
+    payouts::{LeftOut, Payout, Unit, UnitColumn},
     plan::{Asset, Doubts, Plan},
 };

@@ -67,6 +67,11 @@ pub(super) fn is_usual_name(text: &str) -> bool {
     lists.iter().flat_map(|list| list.split_whitespace()).any(|known| known == text)
 }
 
+/// Whether a list with blanks between its words has this one.
+pub(super) fn lists(list: &str, word: &str) -> bool {
+    list.split_whitespace().any(|known| known == word)
+}
+
 /// The words of `Unit price`, `unit_price` or `unitPrice`, in lower case.
 pub(super) fn words(text: &str) -> Vec<String> {
     let mut spaced = String::new();

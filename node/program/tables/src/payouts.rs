@@ -10,7 +10,9 @@ pub use self::units::{Unit, UnitColumn};
 use super::{
     cells::{Cell, Origin, Row},
     columns::{REFERENCE_FIELD, name_for_flags, position},
+    currencies,
     json::Json,
+    numbers::{Decimal, rare_number},
     options::{Hidden, Options, named_rows, quoted},
     sheet::{Grid, Table},
     values::nested,
@@ -24,19 +26,36 @@ const LISTED_MAX: usize = 5;
 pub struct Payout {
     /// The columns with currencies or assets.
     pub units: Vec<UnitColumn>,
-    /// The rows with the recipient, the amount and the currency of a row that `--only` leaves out.
-    pub lookalikes: BTreeSet<u64>,
+    /// How many rows `--only` leaves out.
+    pub unchosen: usize,
+    /// The rows of a batch that any flag leaves out.
+    pub left_out: Vec<LeftOut>,
+    /// If there are any, the amount and the currency of each other row, in the form of [`LeftOut::money`].
+    pub money: BTreeMap<u64, String>,
 }
 
-/// Removes the rows that `--only` leaves out. The messages about columns that may change a row's meaning, other than
-/// by its currency, are added to `doubts`.
+/// A row that is not paid now, but may have been paid with other flags.
+pub struct LeftOut {
+    /// As the file has it.
+    pub recipient: String,
+    /// Its amount and its currency. Their spellings make no difference.
+    pub money: String,
+}
+
+/// Removes the rows that `--only` leaves out. Other flags have removed the `skipped` rows. The messages about columns
+/// that may change a row's meaning, other than by its currency, are added to `doubts`.
 pub(super) fn survey(
     table: &mut Table,
+    skipped: Vec<Row>,
     options: &Options,
     doubts: &mut Vec<String>,
 ) -> Result<Payout, String> {
+    let count = table.grid.rows.len();
+    table.grid.rows.extend(skipped);
     let of_amounts = units::add_column_for_amounts(table, options);
-    let (chosen, left_out) = choose_rows(table, options)?;
+    let mut left_out = table.grid.rows.split_off(count);
+    let (chosen, unchosen) = choose_rows(table, options)?;
+    left_out.extend(unchosen);
     let table = &*table;
     let find = |name: &str| position(table, name).ok();
     let asset = options.asset.as_ref().map(|name| position(table, name));
@@ -70,19 +89,40 @@ pub(super) fn survey(
             ));
         } else if [asset, of_amounts].contains(&Some(at)) || units::has_units(heading, &values) {
             let values = numbers.zip(values.into_iter().map(str::to_owned)).collect();
-            units.push(UnitColumn { name, names_assets: asset == Some(at), is_chosen, values });
+            let names_assets = asset == Some(at);
+            let names_currencies = of_amounts != Some(at) && units::names_currencies(heading);
+            units.push(UnitColumn { name, names_assets, names_currencies, is_chosen, values });
         } else if !is_chosen {
             doubts.extend(conditions::doubt(&name, heading, &Vec::from_iter(numbers.zip(values))));
         }
     }
-    let of_units = units.iter().filter_map(|column| find(&column.name));
-    let compared = [&options.owner, &options.amount].into_iter().flatten();
-    let compared: Vec<usize> = compared.filter_map(|name| find(name)).chain(of_units).collect();
-    let cells =
-        |row: &Row| Vec::from_iter(compared.iter().map(|at| row.cell(*at).shown().to_lowercase()));
-    let left_out: BTreeSet<Vec<String>> = left_out.iter().map(cells).collect();
-    let lookalikes = table.grid.rows.iter().filter(|row| left_out.contains(&cells(row)));
-    Ok(Payout { units, lookalikes: lookalikes.map(|row| row.number).collect() })
+    let mut payout = Payout { unchosen: count - table.grid.rows.len(), ..Payout::default() };
+    let column = |name: &Option<String>| find(name.as_ref()?);
+    if let (Some(owner), Some(amount)) = (column(&options.owner), column(&options.amount))
+        && options.batch.is_some()
+        && !left_out.is_empty()
+    {
+        let of_units = Vec::from_iter(units.iter().filter_map(|column| find(&column.name)));
+        let money = |row: &Row| money(row, amount, &of_units, options.decimal);
+        let describe = |row: &Row| LeftOut {
+            recipient: row.cell(owner).shown().to_owned(),
+            money: money(row),
+        };
+        payout.left_out = left_out.iter().map(describe).collect();
+        payout.money = table.grid.rows.iter().map(|row| (row.number, money(row))).collect();
+    }
+    Ok(Payout { units, ..payout })
+}
+
+/// One text for `100 €` and `100.00 EUR`.
+fn money(row: &Row, amount: usize, units: &[usize], decimal: Option<Decimal>) -> String {
+    let cell = row.cell(amount);
+    let text = currencies::split(cell).map_or_else(|| cell.shown().to_owned(), |(_, text)| text);
+    let mut marks = decimal.into_iter().chain(Decimal::ALL);
+    let number = marks.find_map(|mark| rare_number(&text, mark)?.parse::<f64>().ok());
+    let units = units.iter().map(|at| UnitColumn::asset_name(row.cell(*at).shown()).to_lowercase());
+    let amount = number.map_or(text, |number| number.to_string());
+    Vec::from_iter([amount].into_iter().chain(units)).join(" ")
 }
 
 /// JSON objects as a table with a column for each name of a member.
@@ -157,9 +197,4 @@ fn choosing(column: &str, value: &str) -> String {
 /// The advice to leave a column out.
 fn ignoring(column: &str) -> String {
     format!("--field {} ignores the column", quoted(&format!("{column}=")))
-}
-
-/// Whether a list with blanks between its words has this one.
-fn lists(list: &str, word: &str) -> bool {
-    list.split_whitespace().any(|known| known == word)
 }

@@ -169,7 +169,8 @@ impl Plan {
         let mut payout = Payout::default();
         if options.is_payout() {
             let mut table = payouts::table_of(&objects);
-            payout = payouts::survey(&mut table, options, doubts)?;
+            let skipped = table.grid.rows.extract_if(.., |row| options.skips(row.number)).collect();
+            payout = payouts::survey(&mut table, skipped, options, doubts)?;
             let rows = &table.grid.rows;
             objects
                 .retain(|(number, _)| rows.binary_search_by_key(number, |row| row.number).is_ok());
@@ -183,10 +184,14 @@ impl Plan {
         options: &Options,
         doubts: &mut Vec<String>,
     ) -> Result<Self, String> {
+        let skipped = table.grid.rows.iter().filter(|row| rows::is_left_out(row, options));
+        let skipped =
+            options.batch.as_ref().map(|_| skipped.cloned().collect()).unwrap_or_default();
         doubts.extend(rows::select(&mut table, options));
         doubts.extend(rests::doubts(&table, options));
         let names = table.names.join(", ");
-        let payout = options.is_payout().then(|| payouts::survey(&mut table, options, doubts));
+        let payout =
+            options.is_payout().then(|| payouts::survey(&mut table, skipped, options, doubts));
         let payout = payout.transpose()?.unwrap_or_default();
         let columns = columns::decide(&mut table, options, doubts)?;
         if table.grid.rows.is_empty() && doubts.is_empty() {

@@ -9,6 +9,7 @@ mod numbers;
 use std::collections::BTreeSet;
 
 use cairn_ledger::class::{Comparison, UniqueField};
+use unicode_normalization::UnicodeNormalization;
 
 use self::numbers::{is_digits, lost_digits};
 use super::{
@@ -23,25 +24,35 @@ const DASHES: [&str; 6] = ["–", "—", "‐", "‑", "‒", "−"];
 const BOOLEANS: [&str; 2] =
     ["TRUE WAHR VRAI VERDADERO VERO WAAR", "FALSE FALSCH FAUX FALSO ONWAAR"];
 
-/// The idempotency key of a reference. References have one key if `looks2` takes them for one value, or if they are
-/// numbers that differ in leading zeros.
+/// The idempotency key of a reference. It must stay as it is, because every release has to find the payments of the
+/// others.
 pub fn key(reference: &str) -> String {
-    let folded = UniqueField::new("reference", Some(Comparison::Looks2)).form_of_text(reference);
-    unfolded_key(folded.as_deref().unwrap_or(reference))
+    let words: Vec<&str> = reference.split_whitespace().collect();
+    let text = words.join(" ").to_uppercase();
+    if is_digits(&text) { format!("{:0>1}", text.trim_start_matches('0')) } else { text }
 }
 
-/// The other keys with which exactly this text may be paid: by an earlier release, or by another program.
-pub fn earlier_keys(reference: &str) -> BTreeSet<String> {
-    let mut keys = BTreeSet::from([unfolded_key(reference), reference.to_owned()]);
+/// The key of its plainest spelling. References have the same if `looks2` takes them for one value, or if they are
+/// numbers that differ in leading zeros.
+pub fn folded_key(reference: &str) -> String {
+    let folded = UniqueField::new("reference", Some(Comparison::Looks2)).form_of_text(reference);
+    key(folded.as_deref().unwrap_or(reference))
+}
+
+/// The other keys with which a reference may be paid: in its plainest spelling, or literally by another program.
+pub fn other_keys(reference: &str) -> BTreeSet<String> {
+    let mut keys = BTreeSet::from([folded_key(reference), reference.to_owned()]);
     keys.remove(&key(reference));
     keys
 }
 
-/// The keys that earlier releases gave to the usual spellings with other dashes and apostrophes.
+/// The keys of the usual spellings with other dashes, apostrophes and accents.
 pub fn typographic_keys(key: &str) -> BTreeSet<String> {
     let mut keys = BTreeSet::from(DASHES.map(|dash| key.replace('-', dash)));
-    let one_dash = |(at, _)| format!("{}–{}", &key[..at], &key[at + 1..]);
-    keys.extend(key.match_indices('-').take(DASHES.len()).map(one_dash));
+    for (at, _) in key.match_indices('-').take(DASHES.len()) {
+        keys.extend(DASHES.map(|dash| format!("{}{dash}{}", &key[..at], &key[at + 1..])));
+    }
+    keys.insert(key.nfd().collect());
     keys.extend([key.replace(" - ", " – "), key.replace('\'', "’"), key.replace("''", "\"")]);
     keys.remove(key);
     keys
@@ -57,7 +68,7 @@ pub fn rewritten_keys(key: &str, year: i16) -> BTreeSet<String> {
     texts.extend(numbers::spellings(bare));
     texts.extend(dates::spellings(bare, year));
     texts.extend(booleans(bare).into_iter().flat_map(|words| words.split(' ')).map(str::to_owned));
-    let mut keys: BTreeSet<String> = texts.iter().map(|text| unfolded_key(text)).collect();
+    let mut keys: BTreeSet<String> = texts.iter().map(|text| self::key(text)).collect();
     keys.remove(key);
     keys
 }
@@ -103,10 +114,9 @@ pub(super) fn rewriting_warning(cells: &[(u64, &Cell)]) -> Option<String> {
     ))
 }
 
-fn unfolded_key(reference: &str) -> String {
-    let words: Vec<&str> = reference.split_whitespace().collect();
-    let text = words.join(" ").to_uppercase();
-    if is_digits(&text) { format!("{:0>1}", text.trim_start_matches('0')) } else { text }
+/// Whether a text is a day, a month or a time, and no bare number.
+pub(super) fn is_date(text: &str) -> bool {
+    !is_digits(text) && dates::is_date(&text.to_uppercase())
 }
 
 /// All words for the boolean that a text is.
@@ -119,20 +129,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_of_one_reference_have_one_key() {
+    fn spellings_of_one_reference_have_one_folded_key() {
         #[rustfmt::skip]
         let table = [
             ("007", "7"), ("00", "0"), ("inv\u{a0} 7", "INV 7"), ("INV–77", "INV-77"), ("07-1", "07-1"),
             ("ＩＮＶ\u{200b}‑７", "INV-7"), ("Mu\u{308}ller’s", "MÜLLER'S"),
         ];
-        table.into_iter().for_each(|(reference, wanted)| assert_eq!(key(reference), wanted));
-        assert!(earlier_keys("inv–77").contains("INV–77"));
+        table.into_iter().for_each(|(reference, wanted)| assert_eq!(folded_key(reference), wanted));
+        assert_eq!(key("inv–77"), "INV–77");
+        assert!(other_keys("inv–77").contains("INV-77"));
+        assert!(typographic_keys("MÜLLER").contains(&key("Mu\u{308}ller")));
         assert!(typographic_keys("INV-77-A").contains("INV–77-A"));
     }
 
     #[test]
     fn a_rewritten_reference_is_found_in_both_directions() {
-        let finds = |one: &str, other: &str| rewritten_keys(&key(one), 2027).contains(&key(other));
+        let finds =
+            |one: &str, other: &str| rewritten_keys(&folded_key(one), 2027).contains(&key(other));
         #[rustfmt::skip]
         let rewritten = [
             ("2027-01",          "Jan-27|Jan 27|janv.-27|ene-27|1/1/2027|01.01.2027|2027-01-01|46388|2027年1月|27-Jan"),

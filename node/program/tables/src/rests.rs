@@ -4,11 +4,23 @@
 use super::{
     cells::{Cell, Origin, Row},
     columns::{name_for_flags, position},
-    names::{Meaning, meaning},
+    names::{Meaning, lists, meaning, words},
     numbers::is_number,
     options::{Options, named_rows, quoted, row_list},
+    references::is_date,
     sheet::Table,
 };
+
+/// Columns with such names have no numbers of three digits or fewer. Nor have most columns of dates.
+const LONG_NAMES: &str =
+    "iban account konto address phone mobile tel telefon fax zip plz postcode isbn ean gtin";
+const PERIOD_NAMES: &str =
+    "period month week quarter year zeitraum periode monat jahr période mois periodo período mes";
+/// These may name a count, although they also name dates.
+const DURATION_NAMES: &str = "day days overtime week month";
+/// The values of such columns are often codes.
+const CODE_NAMES: &str =
+    "project projekt department dept centre center kostenstelle order invoice contract po";
 
 /// How much a cell looks like the rest of the amount before it.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
@@ -56,7 +68,16 @@ fn cut_rows<'t>(table: &'t Table, options: &Options, at: usize, is_output: bool)
     let is_next =
         |name: &Option<String>| name.as_ref().is_some_and(|name| position(table, name) == Ok(next));
     let is_needed = is_next(&options.reference) || is_next(&options.owner);
-    let is_named_for_numbers = meaning(&table.names[next]) != Meaning::Unknown;
+    let heading = &table.names[next];
+    let wants_long_values = !is_needed
+        && match meaning(heading) {
+            Meaning::Date => !is_named(heading, DURATION_NAMES),
+            Meaning::Identifier => {
+                words(heading).first().is_some_and(|word| lists(LONG_NAMES, word))
+            }
+            Meaning::Quantity | Meaning::Unknown => false,
+        };
+    let is_named_for_numbers = meaning(heading) != Meaning::Unknown && !wants_long_values;
 
     // The rows whose amounts cannot be cut show what the next columns usually have.
     let whole: Vec<&Row> = rows.iter().filter(|row| rest(row, at).is_none()).collect();
@@ -66,21 +87,24 @@ fn cut_rows<'t>(table: &'t Table, options: &Options, at: usize, is_output: bool)
     let has_numbers = !numbers.is_empty() && (is_needed || texts.is_empty());
     let are_amounts_decimal = whole.iter().all(|row| row.cell(at).shown().contains('.'));
     let is_code = |cell: &Cell| cell.has_digit() && !cell.shown().contains([' ', '@']);
-    let are_codes_usual = whole.iter().any(|row| is_code(row.cell(next + 1)))
-        || table.names.get(next + 1).is_some_and(|name| meaning(name) != Meaning::Unknown);
+    let are_codes_usual = whole.iter().any(|row| is_code(row.cell(next + 1)));
+    let is_misplaced =
+        wants_long_values && numbers.iter().all(|cell| cell.shown().len() > "250".len());
 
     let is_cut = |row: &Row, rest: Rest| {
         let is_evident = rest == Rest::Evident;
         // A cut pushes the next column's value into the column after it.
         let pushed = row.cell(next + 1);
-        let has_pushed_code = is_code(pushed) && !are_codes_usual;
+        let is_at_home = table.names.get(next + 1).is_some_and(|name| fits(name, pushed.shown()));
+        let has_pushed_code = is_code(pushed) && !are_codes_usual && !is_at_home;
         match () {
             // An import keeps the next column, and has a doubt of its own if that has no name.
             () if !options.is_payout() => {
                 let is_plain = has_bare_commas && !has_numbers && !is_named_for_numbers;
-                let is_odd = is_evident || (is_output && !whole.is_empty());
+                let is_odd = is_evident || (is_output && (is_misplaced || !whole.is_empty()));
                 is_plain && is_odd && !table.names[next].is_empty()
             }
+            () if is_misplaced && (has_bare_commas || rest > Rest::Decimals) => true,
             // A spreadsheet may have read the cut amount, and saved it in another form.
             () if !has_bare_commas => {
                 let is_odd = is_evident || (rest == Rest::Thousands && !whole.is_empty());
@@ -96,6 +120,25 @@ fn cut_rows<'t>(table: &'t Table, options: &Options, at: usize, is_output: bool)
         !options.keeps(row.number) && rest(row, at).is_some_and(|rest| is_cut(row, rest))
     };
     rows.iter().filter(is_doubtful).collect()
+}
+
+/// Whether a code such as `2027-01` or `P-7` is what a heading promises.
+fn fits(heading: &str, code: &str) -> bool {
+    let is_period = is_date(code)
+        || code
+            .trim_start_matches(['Q', 'H', 'P', 'K', 'W', 'F', 'Y'])
+            .starts_with(char::is_numeric);
+    match meaning(heading) {
+        Meaning::Identifier | Meaning::Quantity => true,
+        Meaning::Date => is_period,
+        Meaning::Unknown => {
+            is_named(heading, CODE_NAMES) || (is_period && is_named(heading, PERIOD_NAMES))
+        }
+    }
+}
+
+fn is_named(heading: &str, list: &str) -> bool {
+    words(heading).iter().any(|word| lists(list, word))
 }
 
 /// `None` unless the cell at this index and the next one are one number with a comma between them.

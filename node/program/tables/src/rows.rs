@@ -51,8 +51,7 @@ pub(super) fn select(table: &mut Table, options: &Options) -> Vec<String> {
     table.grid.rows.retain(|row| !options.skips(row.number));
     let faults = table.grid.faults.iter().filter(|(row, _)| !options.skips(*row));
     let (mut removed, mut doubts): (BTreeSet<u64>, Vec<String>) = faults.cloned().unzip();
-    let skips_hidden = options.hidden == Some(Hidden::Skip);
-    let is_left_out = |row: &Row| row.is_hidden && skips_hidden && !options.keeps(row.number);
+    let is_left_out = |row: &Row| is_left_out(row, options);
     let mut by_reason = BTreeMap::<Reason, Vec<&Row>>::new();
     for (row, reason) in doubtful(table, options) {
         if !is_left_out(row) && removed.insert(row.number) {
@@ -71,6 +70,12 @@ pub(super) fn select(table: &mut Table, options: &Options) -> Vec<String> {
         ));
     }
     doubts
+}
+
+/// Whether `--skip`, `--last` or `--hidden` leaves the row out.
+pub(super) fn is_left_out(row: &Row, options: &Options) -> bool {
+    let skips_hidden = options.hidden == Some(Hidden::Skip);
+    options.skips(row.number) || (row.is_hidden && skips_hidden && !options.keeps(row.number))
 }
 
 fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {

@@ -68,6 +68,8 @@ pub(super) struct Merge {
 pub(super) struct Table {
     /// The row that names the columns.
     pub(super) head: Option<u64>,
+    /// The text above that row.
+    pub(super) title: String,
     /// The name of each column, which may be empty.
     pub(super) names: Vec<String>,
     /// The columns whose names are formulas without results.
@@ -141,7 +143,10 @@ impl Table {
             head.transpose().map_err(|why| grid.faults.first().map_or(why, |it| it.1.clone()))?;
         grid.fill_merged();
         let rows = grid.rows.split_off(head.map_or(0, |head| head + 1));
-        let head = std::mem::replace(&mut grid.rows, rows).pop();
+        let mut above = std::mem::replace(&mut grid.rows, rows);
+        let head = above.pop();
+        let title = above.iter().flat_map(Row::filled).map(|(_, cell)| cell.shown());
+        let title = Vec::from_iter(title).join(" ");
         let mut names = Vec::new();
         let mut lost_names = Vec::new();
         for (at, cell) in head.iter().flat_map(Row::filled) {
@@ -160,7 +165,7 @@ impl Table {
             return Err(fault.or(head.map(below)).unwrap_or_else(|| "it has no rows".to_owned()));
         };
         names.resize(width.max(names.len()), String::new());
-        Ok(Self { head, names, lost_names, grid, ..Self::default() })
+        Ok(Self { head, title, names, lost_names, grid, ..Self::default() })
     }
 
     /// The field that an export gives a column.
@@ -246,8 +251,8 @@ fn is_json(text: &str) -> Result<bool, String> {
     }
 }
 
-/// The objects that flags do not leave out. Their rows are their lines, or their places in an array or in a
-/// file that has several on a line.
+/// The objects that flags do not leave out; of a batch also the others. Their rows are their lines, or their places
+/// in an array or in a file that has several on a line.
 fn objects(text: &str, options: &Options) -> Result<Vec<(u64, String)>, String> {
     let text = json_lines(text).collect::<Vec<_>>().join("\n");
     let mut items = Items::new(text.as_bytes());
@@ -277,5 +282,9 @@ fn objects(text: &str, options: &Options) -> Result<Vec<(u64, String)>, String> 
             (Err(why), _) => Err(format!("row {row}: {why}")),
         }
     };
-    found.into_iter().filter(|(row, _)| !options.skips(*row)).map(object).collect()
+    let wanted = |(row, item): (u64, Vec<u8>)| match options.skips(row) {
+        false => Some(object((row, item))),
+        true => options.batch.as_ref().and_then(|_| object((row, item)).ok()).map(Ok),
+    };
+    found.into_iter().filter_map(wanted).collect()
 }

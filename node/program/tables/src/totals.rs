@@ -4,6 +4,7 @@ use super::{
     cells::{Cell, Row},
     names::words,
     numbers::{Decimal, is_currency, rare_number},
+    references::is_date,
     signs::{around_digits, without_side, without_sign},
 };
 
@@ -162,7 +163,10 @@ impl Totals {
             let are_words = texts.iter().all(|it| !it.1.has_digit());
             // A small quantity within a list is often the sum of those above it.
             let is_chance = !is_last && !is_rare && numbers.len() == 1;
+            let is_dated = texts.iter().any(|(_, cell)| is_date(cell.shown()));
             return match texts[..] {
+                // The closing balance of an account.
+                [_, _] if is_dated && is_last && is_rare && are_sums(3) => true,
                 [(0, _)] if is_chance && !(is_foreign && has_gap) => false,
                 _ if are_words && !texts.is_empty() && large > 1 => true,
                 _ if is_foreign => are_sums(2) || large > 0,
@@ -184,7 +188,7 @@ impl Totals {
         };
         let is_alone = has_gap && texts.len() == 1;
         // `Hall, Total of the hall, 150` has no identifier, and `T-3, Total Recall, 150` has one.
-        let names_group = !row.cell(0).has_digit() && is_rare;
+        let names_group = is_rare && (!row.cell(0).has_digit() || is_date(row.cell(0).shown()));
         (has_gap && sums_of(1) > 0 && (is_first || is_alone))
             || ((is_first || has_gap || names_group || label == Label::Whole) && sums_of(2) > 0)
             || match label {

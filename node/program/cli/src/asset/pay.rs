@@ -1,14 +1,15 @@
 //! `cairn asset pay`: one payment for each row of a table.
 //!
 //! Each row has an idempotency key, which is made from its reference or from the name of its batch. So the ledger
-//! knows which rows are paid, and the command keeps no file of its own. `review` decides what is due, and `payer`
-//! reads the ledger and pays.
+//! knows which rows are paid, and the command keeps no file of its own. `review` decides what is due,
+//! `schedule` when it is sent, and `payer` reads the ledger and pays.
 
 mod batch;
 mod payer;
 mod references;
 mod review;
 mod rows;
+mod schedule;
 #[cfg(test)]
 mod tests;
 
@@ -22,6 +23,7 @@ use self::{
     payer::Payer,
     review::{Request, Review},
     rows::{Lines, Status},
+    schedule::{ROUND_MAX, Schedule},
 };
 use super::{
     Merges, signers,
@@ -41,9 +43,6 @@ use crate::{
         seals::SealFlags,
     },
 };
-
-/// How many rows are paid between two looks at Ctrl-C.
-const WINDOW: usize = 500;
 
 const MEAN_YEAR_MS: u64 = 31_556_952_000;
 
@@ -120,7 +119,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let keys = signers(&arguments.signer, context)?;
     let ledgers = Ledgers::open(&arguments.connection, context)?;
     let mut payer =
-        Payer::new(ledgers, &keys, arguments.sealed.seals()?, arguments.merges.metadata()?);
+        Payer::new(ledgers, &keys, arguments.sealed.seals()?, arguments.merges.metadata()?)?;
 
     let year = 1970 + (clock::unix_ms() / MEAN_YEAR_MS) as i16;
     let mut faults = Faults::default();
@@ -133,6 +132,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     review.warnings.iter().for_each(|warning| note!("warning: {}", harmless(warning)));
     if let Some(header) = &plan.header {
         note!("{header}");
+    }
+    if plan.payout.unchosen > 0 {
+        note!("rows that --only leaves out: {}", plan.payout.unchosen);
     }
     review.assets.iter().for_each(|asset| note!("{}", harmless(&review.summary(asset))));
     for asset in &review.assets {
@@ -147,24 +149,37 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     Ok(Printed::nothing())
 }
 
-/// Pays the rows that are due, and prints all. A refused row does not stop the others.
+/// Pays the rows that are due, and prints all. A refused row stops only the rows that follow it.
 fn pay(review: &mut Review, payer: &Payer<'_>, lines: &mut Lines) -> Result<(), Failure> {
     let interrupt = Interrupt::listen_while_sending()?;
     let progress = Progress::items("paying", review.payments.len() as u64);
-    let mut done = 0;
     let stop = |failure: Failure| Failure {
         message: format!("{failure}; the same command continues, and pays no row twice"),
         ..failure
     };
-    for window in review.payments.chunks_mut(WINDOW) {
-        interrupt.check().map_err(stop)?;
-        let outcome = review.assets.iter().try_for_each(|asset| payer.pay(asset, window));
-        done += window.len() as u64;
-        progress.at(done);
-        let has_reader = lines.print(window);
+    let Review { assets, payments, .. } = review;
+    let mut schedule = Schedule::new(payments);
+    let mut printed = 0;
+    let mut sent = 0;
+    while printed < payments.len() {
+        let round = schedule.next_round();
+        let outcome = interrupt.check().and_then(|()| {
+            sent = round.last().map_or(sent, |last| sent.max(last + 1));
+            assets.iter().try_for_each(|asset| payer.pay(asset, payments, &round))
+        });
+        schedule.settle(&round, payments);
+        progress.at((payments.len() - schedule.open_rows()) as u64);
+        let end = match (&outcome, schedule.first_open()) {
+            (Err(_), _) => sent.max(printed),
+            (Ok(()), None) => payments.len(),
+            (Ok(()), Some(open)) if open >= printed + ROUND_MAX => open,
+            (Ok(()), Some(_)) => continue,
+        };
+        let has_reader = lines.print(&payments[printed..end]);
+        printed = end;
         outcome.map_err(stop)?;
         if !has_reader.map_err(stop)? {
-            let closed = format!("the output was closed after {done} rows");
+            let closed = format!("the output was closed after {printed} rows");
             return Err(stop(Failure::general(closed)));
         }
     }

@@ -1,14 +1,22 @@
 //! Columns that say whether a row is to be paid, in which direction, or that its amount is not the whole of it.
 
-use super::{choosing, ignoring, listed, lists};
-use crate::names::words;
+use std::collections::BTreeSet;
+
+use super::{choosing, ignoring, listed};
+use crate::names::{lists, words};
 
 // In the lists of values, `_` stands for a blank.
 
 const STATUS_NAMES: &str =
     "status statut stato situação situacao zustand статус 状态 状態 ステータス";
-/// These also name a part of an address.
-const STATE_NAMES: &str = "state état etat estado stan";
+/// These also name a part of an address or of a project.
+const STATE_NAMES: &str = "state état etat estado stan stage result outcome";
+const PAYMENT_NAMES: &str =
+    "payment payout pay invoice transaction transfer approval paiement pago płatności";
+/// A status with such a word, also within a compound, is that of the recipient.
+const PERSONAL_NAMES: &str = "employ staff worker job contract marital civil famil tax filing vat residen visa \
+    citizen immigration member student customer client loyalty veteran union insur pension flsa exempt beschäftigung \
+    mitarbeiter steuer mitglied kunden versicherung emploi fiscal laboral";
 /// A value in such a column holds the row back.
 const STOPPING_NAMES: &str = "paid cancelled canceled cancel void voided hold blocked skip exclude excluded \
     rejected reversed refunded settled sent done deleted disputed bezahlt gezahlt ausgezahlt überwiesen storniert \
@@ -27,8 +35,8 @@ const STOPPING_VALUES: &str = "paid already_paid paid_out paid_earlier partially
     voided on_hold hold blocked rejected declined denied failed reversed refunded returned settled disputed duplicate \
     draft unapproved not_approved do_not_pay don_t_pay bezahlt bereits_bezahlt ausgezahlt überwiesen storniert storno \
     gesperrt abgelehnt nicht_zahlen payé payée déjà_payé réglé annulé annulée rejeté bloqué pagado pagada anulado \
-    cancelado rechazado pagato annullato pago betaald geannuleerd оплачено отменено 已支付 已付款 支払済";
-/// A remark that begins so holds its row back.
+    cancelado rechazado pagato annullato pago betaald geannuleerd anulowano anulowana zapłacono opłacono оплачено отменено 已支付 已付款 支払済";
+/// A remark with these words holds its row back.
 const STOPPING_REMARKS: [&str; 8] = [
     "do_not_pay",
     "don_t_pay",
@@ -41,9 +49,23 @@ const STOPPING_REMARKS: [&str; 8] = [
 ];
 const DUE_VALUES: &str = "due open unpaid not_paid outstanding overdue approved ready new active ok payable to_pay \
     authorised authorized confirmed offen fällig unbezahlt freigegeben genehmigt à_payer ouvert approuvé validé \
-    aprobado da_pagare approvato aprovado goedgekeurd";
+    aprobado da_pagare do_zapłaty approvato aprovado goedgekeurd";
 /// These may await the payment or its approval, which shows only beside other values.
 const WAITING_VALUES: &str = "pending scheduled ausstehend en_attente pendiente pendente";
+/// These hold a row back if its column has a status. Elsewhere they may describe a job or a delivery.
+const PROGRESS_VALUES: &str = "completed complete done finished processed processing in_progress sent submitted closed \
+    executed success successful succeeded transferred cleared error expired waiting queued review in_review \
+    under_review not_yet tbd tbc requested terminated inactive suspended erledigt abgeschlossen ausgeführt \
+    in_bearbeitung in_prüfung noch_nicht terminé traité en_cours completado procesado completato concluído";
+/// A value that begins so is still waiting.
+const WAITING_WORDS: &str = "not pending awaiting waiting needs nicht noch pas";
+/// These are due, but do not show that their column has a status: `OK` is also Oklahoma.
+const VAGUE_VALUES: &str = "ok new active";
+/// Beside other rows, these are owed by the recipient.
+const CREDIT_NOTES: &str = "credit_note credit_memo creditnote gutschrift rechnungskorrektur avoir note_de_crédit \
+    nota_de_crédito nota_di_credito abono creditnota";
+const YES: &str = "yes y true x ✓ ✔ ✅ ja j wahr oui vrai sí si sì sim verdadero vero tak да signed accepted granted \
+    released included eligible";
 const NO: &str = "no n false 0 nein falsch non faux não nao falso nee нет";
 const DIRECTIONS: [(&str, &str); 9] = [
     ("debit", "credit"),
@@ -73,10 +95,9 @@ pub(super) fn doubt(name: &str, heading: &str, cells: &[(u64, &str)]) -> Option<
     let is_no = |value: &str| {
         value.is_empty() || value == "-" || lists(NO, value) || value.parse() == Ok(0.0)
     };
-    let is_stopping = |value: &str| {
-        lists(STOPPING_VALUES, value)
-            || STOPPING_REMARKS.iter().any(|start| value.starts_with(start))
-    };
+    let remarks = cells.iter().zip(&values).filter(|((_, text), _)| is_stopping_remark(text));
+    let stopping: BTreeSet<&str> = remarks.map(|(_, value)| value.as_str()).collect();
+    let is_stopping = |value: &str| stopping.contains(value);
     // `Paid to` has a name, and `hours paid` no amount.
     let is_other = is_named("to by for an von par hours days leave");
     let has_both = |(one, other): (&str, &str)| {
@@ -84,15 +105,29 @@ pub(super) fn doubt(name: &str, heading: &str, cells: &[(u64, &str)]) -> Option<
         has(one) && has(other) && values.iter().all(is_direction)
     };
     let is_sign = lists(SIGN_NAMES, &words.concat());
-    let is_status = ends_with(STATUS_NAMES) || (is_named(STATE_NAMES) && has(DUE_VALUES));
+    let has_statuses = values.iter().any(|value| is_stopping(value) || is_status(value));
+    let is_personal = PERSONAL_NAMES.split_whitespace().any(|known| words.concat().contains(known));
+    let is_status_column = match () {
+        () if ends_with(STATUS_NAMES) => has_statuses || !is_personal,
+        () if is_named(STATE_NAMES) => has_statuses || is_named(PAYMENT_NAMES),
+        () => has(WAITING_VALUES) && !is_uniform && values.iter().all(|value| is_status(value)),
+    };
+    let is_yes = |value: &str| {
+        lists(YES, value) || (lists(DUE_VALUES, value) && !lists("open new offen", value))
+    };
+    // `Approved by` has names, and `approval` may have dates or codes.
+    let has_verdicts = values.iter().any(|value| is_yes(value))
+        || (words.len() == 1 && !cells.iter().any(|(_, text)| text.contains(char::is_numeric)));
 
     let check = |what: &str, is_payable: &dyn Fn(&str) -> bool| {
         let example = values.iter().position(|value| is_payable(value));
         (!values.iter().all(|value| is_payable(value))).then(|| {
+            let choice = choosing(name, example.map_or("VALUE", |at| cells[at].1));
+            let has_choice = !values.iter().all(|value| is_stopping(value));
             format!(
                 "column {name:?} may {what}: it has {}: {}, {}",
                 listed(cells.iter().copied()),
-                choosing(name, example.map_or("VALUE", |at| cells[at].1)),
+                if has_choice { &choice } else { "no row is due" },
                 ignoring(name)
             )
         })
@@ -102,12 +137,18 @@ pub(super) fn doubt(name: &str, heading: &str, cells: &[(u64, &str)]) -> Option<
         () if is_sign || DIRECTIONS.into_iter().any(has_both) => {
             check("give the direction of each amount", &|value| is_uniform && value != "-")
         }
-        () if is_status => check(not_due, &|value| {
+        () if has(CREDIT_NOTES) && !is_uniform => {
+            check("give the direction of each amount", &|value| !lists(CREDIT_NOTES, value))
+        }
+        () if is_status_column => check(not_due, &|value| {
             lists(DUE_VALUES, value) || (is_uniform && lists(WAITING_VALUES, value))
         }),
         () if is_named(STOPPING_NAMES) && !is_other => check(not_due, &is_no),
         () if is_named(ALLOWING_NAMES) || heading.to_lowercase() == "pay?" => {
-            check(not_due, &|value| !is_no(value) && !is_stopping(value))
+            check(not_due, &|value| {
+                let is_entry = !is_no(value) && !is_stopping(value) && !is_status(value);
+                is_yes(value) || value == "1" || (is_entry && !has_verdicts)
+            })
         }
         () if lists(ADDING_NAMES, &words.concat()) => check("change the amounts", &is_no),
         () if lists(SCALING_NAMES, &words.concat()) => {
@@ -115,6 +156,22 @@ pub(super) fn doubt(name: &str, heading: &str, cells: &[(u64, &str)]) -> Option<
         }
         () => check(not_due, &|value| !is_stopping(value)),
     }
+}
+
+/// Whether a folded value shows how far a payment has got.
+fn is_status(value: &str) -> bool {
+    let is_listed =
+        [DUE_VALUES, WAITING_VALUES, PROGRESS_VALUES].iter().any(|list| lists(list, value));
+    let is_waiting = value.split_once('_').is_some_and(|(first, _)| lists(WAITING_WORDS, first));
+    (is_listed || is_waiting) && !lists(VAGUE_VALUES, value)
+}
+
+/// Whether a text holds its row back in any column, as `Cancelled - see mail` does.
+fn is_stopping_remark(text: &str) -> bool {
+    let mut clauses = text.split(" - ").flat_map(|part| part.split(['–', ':', ',', ';', '(', '!']));
+    let whole = format!("_{}", folded(text));
+    clauses.next().is_some_and(|first| lists(STOPPING_VALUES, &folded(first)))
+        || STOPPING_REMARKS.iter().any(|remark| whole.contains(&format!("_{remark}")))
 }
 
 /// The words of a value in lower case, or all of a value without words.

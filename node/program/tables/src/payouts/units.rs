@@ -2,31 +2,42 @@
 
 use std::collections::BTreeSet;
 
-use super::{choosing, ignoring, listed, lists};
+use super::{choosing, ignoring, listed};
 use crate::{
     cells::{Cell, Origin},
     columns::position,
     currencies::{self, codes},
-    names::words,
+    names::{lists, words},
     options::Options,
     sheet::Table,
 };
 
-/// How flags name the currencies that stand in the amounts, in their formats or in their heading.
+/// How flags name the currencies that stand in the amounts, in their formats, in their heading or in the title.
 const OF_AMOUNTS: &str = "unit of amount";
 
 /// A heading with one of these words, also within a compound, names currencies.
 const CURRENCY_NAMES: &str = "currency currencies ccy währung waehrung devise monnaie moneda divisa moeda valuta \
-    waluta valuutta валюта 通貨 币种 货币 幣別 통화";
+    waluta valuutta pénznem měna валюта 通貨 币种 货币 幣別 통화";
 /// These have other meanings beside words that are no [`FILLERS`], as in `business unit`.
-const ASSET_NAMES: &str = "asset token coin crypto symbol ticker mint denom denomination cur curr whg wkz měna unit uom \
-    einheit unité unidad unità actif activo jeton chain network";
+const ASSET_NAMES: &str =
+    "asset token coin crypto ticker mint denom denomination cur curr whg wkz actif activo jeton";
+/// The same, but their values may also be something else than an asset, such as `hours` or `mainnet`.
+const UNIT_NAMES: &str = "symbol unit uom einheit unité unidad unità chain network";
 const FILLERS: &str =
     "id code name address addr contract type iso payment payout pay amount of the class";
 
 /// Codes of currencies that are also names or words.
 const ALSO_WORDS: &str =
     "all amd ang bam bob cad cup dai gel kes mad mop pen php ron rub sos top try yen minor";
+
+/// The numbers of ISO 4217, and the names that mean a currency only under its heading. `_` stands for a blank.
+#[rustfmt::skip]
+const LONG_NAMES: [(&str, &str); 12] = [
+    ("EUR", "978"), ("USD", "840 us_dollar us_dollars u_s_dollar united_states_dollar"), ("JPY", "392 japanese_yen"),
+    ("GBP", "826 sterling pound_sterling british_pound"), ("CHF", "756 swiss_franc schweizer_franken franc_suisse"),
+    ("CAD", "124 canadian_dollar"), ("AUD", "036 36 australian_dollar"), ("CNY", "156 renminbi chinese_yuan"),
+    ("INR", "356 indian_rupee"), ("PLN", "985 złoty"), ("HUF", "348 ft forint"), ("SEK", "752 swedish_krona"),
+];
 
 const SMALL_UNITS: &str = "cent cents pence pennies rappen centimes centavos minor wei gwei satoshi satoshis sats lamports";
 const LARGE_UNITS: &str =
@@ -38,6 +49,8 @@ pub struct UnitColumn {
     pub name: String,
     /// Whether `--asset-column` names it.
     pub names_assets: bool,
+    /// Whether its heading says that each value is a currency or an asset.
+    pub(super) names_currencies: bool,
     /// Whether `--only` has chosen its values.
     pub(super) is_chosen: bool,
     /// Each row with its value, in the order of the plan's assets.
@@ -61,19 +74,23 @@ impl UnitColumn {
         }
     }
 
-    /// Compares the cells of the rows that pay one asset with it. `is_other_asset` says whether a value names another
-    /// asset of the ledger. Returns a warning if nothing shows whether their only value means the asset.
+    /// Compares the cells of the rows that pay one asset with it. `is_same` says whether the ledger's asset with a name
+    /// is that one, if it has any. Returns a warning if their only value need not be a currency or an asset.
     ///
     /// # Errors
-    /// The message if they are in several currencies, or in another one.
+    /// The message if they are in several currencies, or are not known to be in this one.
     pub fn check(
         &self,
         cells: &[(u64, &str)],
         unit: &Unit<'_>,
-        is_other_asset: impl Fn(&str) -> bool,
+        mut is_same: impl FnMut(&str) -> Option<bool>,
     ) -> Result<Option<String>, String> {
         let Self { name, .. } = self;
         let asset = &unit.names[0];
+        let column = match name.as_str() {
+            OF_AMOUNTS => format!("{name:?} (from the amounts, their heading or the title)"),
+            _ => format!("column {name:?}"),
+        };
         let values: BTreeSet<&str> = cells.iter().map(|(_, value)| *value).collect();
         let open =
             values.iter().copied().filter(|value| !value.is_empty() && !unit.is_called(value));
@@ -85,22 +102,31 @@ impl UnitColumn {
         if are_several && !self.is_chosen {
             let own = values.iter().find(|value| unit.is_called(value)).unwrap_or(first);
             return Err(format!(
-                "column {name:?} names several currencies or assets, and all would be paid in {asset}: it has {has}: {}, \
+                "{column} names several currencies or assets, and all would be paid in {asset}: it has {has}: {}, \
                  --asset-column {} pays each row in its own asset, {}",
                 choosing(name, own),
                 crate::quoted(name),
                 ignoring(name),
             ));
         }
-        if open.iter().any(|value| unit.excludes(value) || is_other_asset(value)) {
-            return Err(format!(
-                "column {name:?} has {has}, but the amounts would be paid as they are in {asset}: convert them, \
-                 or --asset names another asset, or {}",
-                ignoring(name)
-            ));
+        // `--only` with `--asset` says in which asset a currency is paid, unless that is a currency itself.
+        let must_be_known =
+            self.names_currencies && !(self.is_chosen && unit.currencies().is_empty());
+        let mut warning = None;
+        for value in open {
+            let is_same = if unit.excludes(value) { Some(false) } else { is_same(value) };
+            if is_same == Some(false) || (is_same.is_none() && must_be_known) {
+                return Err(format!(
+                    "{column} has {has}, but the amounts would be paid as they are in {asset}: convert them, \
+                     or --asset names another asset, or {}, and pays 1050 as 1050 {asset}",
+                    ignoring(name)
+                ));
+            }
+            if is_same.is_none() && !self.is_chosen {
+                warning = Some(format!("{column} has {value:?}, which is paid in {asset}"));
+            }
         }
-        Ok((!self.is_chosen)
-            .then(|| format!("column {name:?} has {first:?}, which is paid in {asset}")))
+        Ok(warning)
     }
 }
 
@@ -108,7 +134,13 @@ impl Unit<'_> {
     fn is_called(&self, value: &str) -> bool {
         let is_name = |name: &String| name.to_lowercase() == value.to_lowercase();
         let currencies = self.currencies();
-        self.names.iter().any(is_name) || codes(value).iter().any(|code| currencies.contains(code))
+        let long = words(value).join("_");
+        let is_long_name = |names| lists(names, value) || lists(names, &long);
+        self.names.iter().any(is_name)
+            || codes(value).iter().any(|code| currencies.contains(code))
+            || LONG_NAMES
+                .iter()
+                .any(|(code, names)| currencies.contains(code) && is_long_name(names))
     }
 
     /// Whether a value that is none of its names is plainly something else.
@@ -116,7 +148,8 @@ impl Unit<'_> {
         let has = |list| words(value).iter().any(|word| lists(list, word));
         has(LARGE_UNITS)
             || (has(SMALL_UNITS) && self.has_decimals)
-            || (!codes(value).is_empty() && !self.currencies().is_empty())
+            || (value.split('/').any(|part| !codes(part).is_empty())
+                && !self.currencies().is_empty())
     }
 
     fn currencies(&self) -> Vec<&'static str> {
@@ -129,41 +162,53 @@ impl Unit<'_> {
     }
 }
 
+/// Whether the heading of a column with units allows no other values than currencies and assets.
+pub(super) fn names_currencies(heading: &str) -> bool {
+    words(heading).iter().any(|word| is_currency_name(word) || lists(ASSET_NAMES, word))
+}
+
+fn is_scale(word: &str) -> bool {
+    lists(SMALL_UNITS, word) || lists(LARGE_UNITS, word)
+}
+
+fn is_currency_name(word: &str) -> bool {
+    CURRENCY_NAMES.split_whitespace().any(|known| word.contains(known))
+}
+
 /// Whether the heading or the values of a column show that it has units.
 pub(super) fn has_units(heading: &str, values: &[&str]) -> bool {
     let filled: Vec<&str> = values.iter().copied().filter(|value| !value.is_empty()).collect();
     let words = words(heading);
-    let is_currency_name =
-        |word: &String| CURRENCY_NAMES.split_whitespace().any(|known| word.contains(known));
+    let is_unit_name = |word: &String| lists(ASSET_NAMES, word) || lists(UNIT_NAMES, word);
     let is_plain = words
         .iter()
-        .all(|word| is_currency_name(word) || lists(ASSET_NAMES, word) || lists(FILLERS, word));
+        .all(|word| is_currency_name(word) || is_unit_name(word) || lists(FILLERS, word));
     // `Amount in local currency` has numbers, `Valuta` may have dates, and `unit` may be a flat.
     let has_numbers = filled
         .iter()
         .all(|value| value.contains(char::is_numeric) && !value.contains(char::is_alphabetic));
-    let has_numeric_codes = is_plain && filled.iter().all(|value| value.len() == "978".len());
-    let is_named = match words.iter().any(is_currency_name) {
+    let has_numeric_codes = is_plain && filled.iter().all(|value| value.len() <= "978".len());
+    let is_named = match words.iter().any(|word| is_currency_name(word)) {
         true => !has_numbers || has_numeric_codes,
         false if words == ["unit"] => !filled.iter().all(|value| value.contains(char::is_numeric)),
-        false => is_plain && words.iter().any(|word| lists(ASSET_NAMES, word)),
+        false => is_plain && words.iter().any(is_unit_name),
     };
-    let is_unit = |value: &&&str| {
-        let lower = value.to_lowercase();
-        !codes(value).is_empty() || lists(SMALL_UNITS, &lower) || lists(LARGE_UNITS, &lower)
-    };
+    let is_unit = |value: &&&str| !codes(value).is_empty() || is_scale(&value.to_lowercase());
     let distinct: BTreeSet<&str> = filled.iter().copied().collect();
     let units: Vec<&&str> = distinct.iter().filter(is_unit).collect();
     let is_evident = units.iter().any(|value| !lists(ALSO_WORDS, &value.to_lowercase()));
     !filled.is_empty() && (is_named || (is_evident && 2 * units.len() >= distinct.len()))
 }
 
-/// Gives the currencies that stand in the amounts, in their formats or in their heading a column of their own, and
-/// returns its index. With `--number` the amounts lose them.
+/// Gives the currencies that stand in the amounts, in their formats, in their heading or in the title a column of
+/// their own, and returns its index. With `--number` the amounts lose them.
 pub(super) fn add_column_for_amounts(table: &mut Table, options: &Options) -> Option<usize> {
     let at = position(table, options.amount.as_ref()?).ok()?;
     let is_number = options.number.iter().any(|name| position(table, name) == Ok(at));
-    let of_heading = unit_in_heading(&table.names[at]);
+    let has_own_column = options.asset.is_some()
+        || table.names.iter().flat_map(|name| words(name)).any(|word| is_currency_name(&word));
+    let of_title = || unit_in_title(&table.title, has_own_column);
+    let of_heading = unit_in_heading(&table.names[at]).or_else(of_title);
     let added = table.names.len();
     let mut has_any = false;
     for row in &mut table.grid.rows {
@@ -171,7 +216,7 @@ pub(super) fn add_column_for_amounts(table: &mut Table, options: &Options) -> Op
         let shown = || table.grid.currencies.get(&(row.number, at)).cloned();
         let Some(unit) = own.or_else(shown).or_else(|| of_heading.clone()) else { continue };
         // `€` in a cell does not say that a column of cents has euros.
-        let unit = of_heading.clone().filter(|unit| codes(unit).is_empty()).unwrap_or(unit);
+        let unit = of_heading.clone().filter(|unit| is_scale(unit)).unwrap_or(unit);
         row.set(added, Cell::Text(unit, Origin::Plain));
         if let Some(number) = number.filter(|_| is_number) {
             row.set(at, Cell::Text(number, Origin::Plain));
@@ -184,9 +229,36 @@ pub(super) fn add_column_for_amounts(table: &mut Table, options: &Options) -> Op
     })
 }
 
+/// The unit in a title such as `Currency: JPY` or `Wages, in thousands`. Several currencies are joined by `/`. Beside a
+/// column of currencies, a title may only name that of a total.
+fn unit_in_title(title: &str, has_own_column: bool) -> Option<String> {
+    let is_gap = |character: char| {
+        character.is_whitespace() || character.is_numeric() || "()[]_-/,.:;=".contains(character)
+    };
+    let parts: Vec<&str> = title.split(is_gap).filter(|part| !part.is_empty()).collect();
+    let speaks_of_currency = words(title).iter().any(|word| is_currency_name(word));
+    let mut found = BTreeSet::new();
+    for (at, part) in parts.iter().enumerate() {
+        let lower = part.to_lowercase();
+        let before = at.checked_sub(1).map(|at| parts[at].to_lowercase()).unwrap_or_default();
+        let is_announced = lists("in en em", &before) || is_currency_name(&before);
+        if is_announced && is_scale(&lower) {
+            return Some(lower);
+        }
+        let is_written = part.to_uppercase() == *part;
+        let is_currency = match lists(ALSO_WORDS, &lower) {
+            true => is_announced && (is_written || speaks_of_currency || lower == "yen"),
+            false => is_announced || is_written || speaks_of_currency,
+        };
+        if is_currency && !has_own_column && !codes(part).is_empty() {
+            found.insert(UnitColumn::asset_name(part));
+        }
+    }
+    (!found.is_empty()).then(|| Vec::from_iter(found).join("/"))
+}
+
 /// The unit in a heading such as `amount (JPY)`, `Betrag in €` or `amount_cents`.
 fn unit_in_heading(heading: &str) -> Option<String> {
-    let is_scale = |word: &String| lists(SMALL_UNITS, word) || lists(LARGE_UNITS, word);
     let words = words(heading);
     let mut parts = heading
         .split(|character: char| character.is_whitespace() || "()[]_-/,.:".contains(character));

@@ -107,3 +107,13 @@ fn dates_with_short_years_that_stay_text_have_a_warning() {
         assert_eq!(warnings.iter().any(|warning| warning.contains(&flag)), warns, "{file}");
     }
 }
+
+#[test]
+fn a_total_with_a_date_is_no_entry() {
+    let entries = "Date,Account,Amount\n2027-01-15,Rent,-1200.00\n2027-01-16,Fee,-5.00";
+    let sales = "2027-01-20,Sales,3400.50";
+    let profit =
+        format!("{entries}\n2027-01-16,Total Expenses,-1205.00\n{sales}\n,Net Income,2195.50");
+    let balance = format!("{entries}\n{sales}\n2027-01-31,Endbestand,2195.50");
+    check_texts(&[(&profit, "", Err("--skip 4,6")), (&balance, "", Err("--skip 5"))]);
+}

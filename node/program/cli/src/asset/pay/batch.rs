@@ -1,32 +1,42 @@
 //! Finds the paid rows of a file without references.
 //!
-//! The idempotency keys of a batch number the payments to each recipient. A row is paid if one of its recipient's
-//! payments has its asset and amount, so the order of the rows does not matter.
+//! The idempotency keys of a batch number the payments to each recipient on each shard. A row is paid if one of its
+//! recipient's payments has its asset and amount, so the order of the rows does not matter.
+//!
+//! A run sends a number only after it has seen all lower ones committed, and has matched them with its rows. So the
+//! numbers have no gaps, and two runs that would pay one row meet at one key, of which the ledger commits one.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use cairn_base::exit::Failure;
-use cairn_tables::{named_rows, references};
+use cairn_client::{TransactionId, ledger::condition::Fingerprint};
+use cairn_tables::{Payout, named_rows, references};
 
 use super::{
-    review::{Committed, Ledger, Match, Request},
+    review::{Committed, Ledger, Request, unconfirmed},
     rows::{Payment, Status, conflict},
 };
-use crate::{asset::table::Faults, console::progress::Progress};
+use crate::{
+    asset::{recipient::Recipient, table::Faults},
+    console::progress::Progress,
+};
 
 const NAME_CHARS_MAX: usize = 100;
 
-/// So many numbers after the last used one are looked up, because a refused payment leaves a gap.
-const GAP_MAX: usize = 4;
-
-/// The rows of one recipient on one shard.
+/// The rows of one recipient, in the order of the file.
 struct Group<'p> {
     payments: Vec<&'p mut Payment>,
     /// The keys without their numbers.
     stem: String,
-    /// The committed payment of each number that was looked up.
-    used: Vec<Option<Committed>>,
+    /// For each shard, the committed payments by their numbers.
+    used: Vec<Vec<Committed>>,
 }
+
+/// The payments that no row has claimed, with their numbers, by asset and amount.
+type Unmatched = HashMap<(TransactionId, u64), Vec<(usize, Committed)>>;
+
+/// How many rows the flags leave out, by recipient and [`cairn_tables::LeftOut::money`].
+type LeftOut<'p> = HashMap<(Fingerprint, &'p str), usize>;
 
 /// Parses the name of a batch.
 pub(super) fn name(text: &str) -> Result<String, String> {
@@ -50,60 +60,60 @@ pub(super) fn warning(payments: &[Payment]) -> Option<String> {
 /// Gives each row its idempotency key.
 pub(super) fn mark_paid(
     payments: &mut [Payment],
+    payout: &Payout,
     request: &Request<'_>,
     ledger: &impl Ledger,
     faults: &mut Faults,
 ) -> Result<(), Failure> {
     let progress = Progress::items("checking", payments.len() as u64).alone();
-    let mut homes = BTreeMap::<Option<String>, BTreeMap<String, Vec<&mut Payment>>>::new();
+    let mut groups = BTreeMap::<String, Vec<&mut Payment>>::new();
     for payment in payments {
         // No reference has such a key, because those are in capitals.
         let recipient = hex::encode(payment.recipient.fingerprint().sha256);
-        let stem = format!("batch {} {recipient}", references::key(&payment.reference));
-        homes.entry(payment.asset.home.clone()).or_default().entry(stem).or_default().push(payment);
+        let stem = format!("batch {} {recipient}", references::folded_key(&payment.reference));
+        groups.entry(stem).or_default().push(payment);
+    }
+    let group =
+        |(stem, payments)| Group { payments, stem, used: vec![Vec::new(); ledger.shards()] };
+    let mut groups: Vec<Group<'_>> = groups.into_iter().map(group).collect();
+    for shard in 0..ledger.shards() {
+        look_up(&mut groups, shard, ledger)?;
+    }
+    let mut left_out = LeftOut::new();
+    for row in &payout.left_out {
+        if let Ok(recipient) = Recipient::without_amount(&row.recipient) {
+            *left_out.entry((recipient.condition.fingerprint(), &row.money)).or_default() += 1;
+        }
     }
     let mut done = 0;
-    for groups in homes.into_values() {
-        let group = |(stem, payments)| Group { payments, stem, used: Vec::new() };
-        let mut groups: Vec<Group<'_>> = groups.into_iter().map(group).collect();
-        look_up(&mut groups, ledger)?;
-        for group in &mut groups {
-            group.assign(request, ledger, faults)?;
-            done += group.payments.len() as u64;
-            progress.at(done);
-        }
+    for group in &mut groups {
+        let unmatched = group.match_rows(ledger, faults)?;
+        group.check_lookalikes(&unmatched, payout, &left_out, faults);
+        group.check_corrections(&unmatched, request, faults);
+        group.number_due_rows();
+        done += group.payments.len() as u64;
+        progress.at(done);
     }
     Ok(())
 }
 
-/// Adds a fault for each row whose earlier payment may be that of a row which `--only` leaves out.
-pub(super) fn check_lookalikes(payments: &[Payment], rows: &BTreeSet<u64>, faults: &mut Faults) {
-    let paid = payments.iter().filter(|payment| payment.status == Status::PaidEarlier);
-    for payment in paid.filter(|payment| rows.contains(&payment.row)) {
-        let why = "this batch has paid either this row, or an equal one that --only leaves out; \
-                   if it was the other one, pay this row under another --batch";
-        faults.add(payment.row, why.to_owned());
+/// Finds each group's payments on a shard, up to the first free number.
+fn look_up(groups: &mut [Group<'_>], shard: usize, ledger: &impl Ledger) -> Result<(), Failure> {
+    let mut open: Vec<&mut Group<'_>> = groups.iter_mut().collect();
+    while !open.is_empty() {
+        let numbers = |group: &Group<'_>| group.used[shard].len()..2 * group.used[shard].len() + 2;
+        let keys =
+            open.iter().flat_map(|group| numbers(group).map(|number| key(&group.stem, number)));
+        let keys: Vec<String> = keys.collect();
+        let mut found =
+            ledger.find(shard, &Vec::from_iter(keys.iter().map(String::as_str)))?.into_iter();
+        open.retain_mut(|group| {
+            let own: Vec<_> = found.by_ref().take(numbers(group).len()).collect();
+            group.used[shard].extend(own.iter().map_while(|committed| *committed));
+            own.iter().all(Option::is_some)
+        });
     }
-}
-
-/// Finds all payments of groups that have one home.
-fn look_up(groups: &mut [Group<'_>], ledger: &impl Ledger) -> Result<(), Failure> {
-    loop {
-        let mut wanted = Vec::new();
-        for (at, group) in groups.iter().enumerate() {
-            let used = group.used.iter().rposition(Option::is_some).map_or(0, |last| last + 1);
-            let end = used.max(group.payments.len()) + GAP_MAX;
-            wanted.extend((group.used.len()..end).map(|number| (at, key(&group.stem, number))));
-        }
-        if wanted.is_empty() {
-            return Ok(());
-        }
-        let keys = Vec::from_iter(wanted.iter().map(|(_, key)| key.as_str()));
-        let found = ledger.find(&groups[0].payments[0].asset, &keys)?;
-        for ((at, _), committed) in wanted.iter().zip(found) {
-            groups[*at].used.push(committed);
-        }
-    }
+    Ok(())
 }
 
 fn key(stem: &str, number: usize) -> String {
@@ -111,25 +121,24 @@ fn key(stem: &str, number: usize) -> String {
 }
 
 impl Group<'_> {
-    fn assign(
+    /// Marks the rows that are paid.
+    fn match_rows(
         &mut self,
-        request: &Request<'_>,
         ledger: &impl Ledger,
         faults: &mut Faults,
-    ) -> Result<(), Failure> {
+    ) -> Result<Unmatched, Failure> {
         let Self { payments, stem, used } = self;
-        // Concurrent runs then give a row the same number, in whichever order their files are.
-        payments
-            .sort_by_key(|payment| (payment.asset.id, payment.amount, payment.metadata.clone()));
-        let mut unmatched = HashMap::<_, Vec<(usize, Committed)>>::new();
-        for (number, committed) in used.iter().enumerate() {
-            let Some(committed) = *committed else { continue };
-            let paid = ledger.paid_by(&payments[0].asset, committed.id)?.ok_or_else(|| {
-                let id = committed.id;
+        let mut unmatched = Unmatched::new();
+        for (number, &committed) in used.iter().flat_map(|of_shard| of_shard.iter().enumerate()) {
+            let id = committed.id;
+            let paid = ledger.paid_by(committed, &key(stem, number))?.ok_or_else(|| {
                 Failure::general(format!(
                     "transaction {id} of this batch is pruned: use a node that has it"
                 ))
             })?;
+            if paid.recipient != payments[0].recipient.fingerprint() {
+                return Err(unconfirmed(id));
+            }
             unmatched.entry((paid.asset, paid.amount)).or_default().push((number, committed));
         }
         // Equal payments are matched first, and then those with other metadata.
@@ -141,10 +150,10 @@ impl Group<'_> {
                 for at in 0..alike.len() {
                     let (number, committed) = alike[at];
                     payment.key = key(stem, number);
-                    match ledger.compare(payment)? {
-                        Match::Equal | Match::Unpaid => {}
-                        Match::Differs(_) if needs_equal => continue,
-                        Match::Differs(how) => faults.add(payment.row, conflict(committed.id, how)),
+                    match ledger.compare(payment)?.difference(committed)? {
+                        None => {}
+                        Some(_) if needs_equal => continue,
+                        Some(how) => faults.add(payment.row, conflict(committed.id, how)),
                     }
                     payment.mark_paid_earlier(committed);
                     alike.remove(at);
@@ -152,16 +161,43 @@ impl Group<'_> {
                 }
             }
         }
-        let mut free = (0_usize..).filter(|number| used.get(*number).is_none_or(Option::is_none));
-        for payment in payments.iter_mut().filter(|payment| payment.status == Status::Due) {
-            payment.key = key(stem, free.next().expect("the numbers do not end"));
-            let others = unmatched.iter();
-            let others = others
-                .filter(|((asset, _), _)| *asset == payment.asset.id || !request.chooses_rows);
-            let other = others.flat_map(|(_, all)| all).min_by_key(|(number, _)| *number);
-            if let Some((_, Committed { id, .. })) =
-                other.filter(|_| !request.calls_new(payment.row))
+        Ok(unmatched)
+    }
+
+    /// Adds a fault for each row whose earlier payment may be that of an equal row which the flags leave out.
+    fn check_lookalikes(
+        &self,
+        unmatched: &Unmatched,
+        payout: &Payout,
+        left_out: &LeftOut<'_>,
+        faults: &mut Faults,
+    ) {
+        for payment in self.payments.iter().filter(|row| row.status == Status::PaidEarlier) {
+            let Some(money) = payout.money.get(&payment.row) else { continue };
+            let equal = left_out.get(&(payment.recipient.fingerprint(), money.as_str()));
+            if equal
+                .is_some_and(|rows| *rows > unmatched[&(payment.asset.id, payment.amount)].len())
             {
+                let why = "this batch has paid either this row, or an equal one that the flags leave out; \
+                           if it was the other one, pay both rows in one run, or this one under another --batch";
+                faults.add(payment.row, why.to_owned());
+            }
+        }
+    }
+
+    /// Adds a fault for each due row that may be a paid one with a corrected amount or asset.
+    fn check_corrections(&self, unmatched: &Unmatched, request: &Request<'_>, faults: &mut Faults) {
+        let mut firsts = BTreeMap::<TransactionId, (usize, TransactionId)>::new();
+        for ((asset, _), payments) in unmatched {
+            for (number, Committed { id, .. }) in payments {
+                let first = firsts.entry(*asset).or_insert((*number, *id));
+                *first = (*first).min((*number, *id));
+            }
+        }
+        let due = self.payments.iter().filter(|payment| payment.status == Status::Due);
+        for payment in due.filter(|payment| !request.calls_new(payment.row)) {
+            let other = firsts.values().next().filter(|_| !request.chooses_rows);
+            if let Some((_, id)) = firsts.get(&payment.asset.id).or(other) {
                 let why = format!(
                     "this batch has paid the recipient another amount or asset, by transaction {id}; \
                      if the row is a further payment, --new ROWS pays all of it"
@@ -169,6 +205,17 @@ impl Group<'_> {
                 faults.add(payment.row, why);
             }
         }
-        Ok(())
+    }
+
+    fn number_due_rows(&mut self) {
+        for (shard, used) in self.used.iter().enumerate() {
+            let is_due =
+                |row: &&mut &mut Payment| row.status == Status::Due && row.asset.home == shard;
+            let mut last = None;
+            for (number, payment) in (used.len()..).zip(self.payments.iter_mut().filter(is_due)) {
+                payment.key = key(&self.stem, number);
+                payment.follows = last.replace(payment.row);
+            }
+        }
     }
 }

@@ -5,12 +5,14 @@ use std::collections::HashMap;
 use cairn_base::{clock, exit::Failure};
 use cairn_client::{
     Client, Error, PaymentError, PublicKey, Seals, Share, SigningKey, Subject, TransactionId,
-    Transfer, ledger::class::Class, seal::free_form,
+    Transfer,
+    ledger::{class::Class, idempotency::IdempotencyKey},
+    seal::free_form,
 };
 use cairn_tables::json::Json;
 
 use super::{
-    review::{Asset, Committed, Ledger, Match, Paid},
+    review::{Asset, Committed, Ledger, Match, Paid, unconfirmed},
     rows::{Payment, Status},
 };
 use crate::{
@@ -28,6 +30,8 @@ const NAMING_FIELDS: [&str; 5] = ["name", "symbol", "ticker", "code", "currency"
 
 pub(super) struct Payer<'a> {
     ledgers: Ledgers,
+    /// All shards, or the only ledger.
+    shards: Vec<Client>,
     keys: Vec<&'a SigningKey>,
     owners: Vec<PublicKey>,
     seals: Seals,
@@ -49,6 +53,14 @@ impl Ledger for Payer<'_> {
         self.ledgers.resolve(name)
     }
 
+    fn find_asset(&self, name: &AssetName) -> Result<Result<TransactionId, String>, Failure> {
+        match self.shards[0].resolve_now(&name.0) {
+            Ok(resolved) => Ok(Ok(resolved.id)),
+            Err(unknown @ Error::Terms(_)) => Ok(Err(failure(unknown).message)),
+            Err(error) => Err(failure(error)),
+        }
+    }
+
     fn open(&mut self, mut id: TransactionId, name: &AssetName) -> Result<Asset, Failure> {
         let decimals = self.ledgers.decimals(&id)?;
         let mut client = self.ledgers.first()?.library().clone();
@@ -66,27 +78,39 @@ impl Ledger for Payer<'_> {
         names.extend(
             NAMING_FIELDS.iter().filter_map(|field| Some(data[*field].as_str()?.to_owned())),
         );
-        let home = client.shard_name().map(str::to_owned);
+        let home = self.shards.iter().position(|shard| shard.shard_name() == client.shard_name());
+        let home = home.expect("the home is one of the shards");
         let template =
             Transfer::of(id).seals(self.seals.clone()).merge_metadata(&self.merge_metadata);
         self.accounts.insert(id, Account { client, class, template });
         Ok(Asset { id, home, decimals, names })
     }
 
-    fn find(&self, asset: &Asset, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure> {
-        let client = &self.accounts[&asset.id].client;
+    fn shards(&self) -> usize {
+        self.shards.len()
+    }
+
+    fn find(&self, shard: usize, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure> {
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+        let client = &self.shards[shard];
         let reports = client.find_idempotency_keys(self.owners[0], keys).map_err(failure)?;
         let committed = reports.into_iter().map(|report| {
-            report.and_then(|report| Some(Committed { id: report.id?, height: report.height }))
+            report
+                .and_then(|report| Some(Committed { id: report.id?, height: report.height, shard }))
         });
         Ok(committed.collect())
     }
 
-    fn paid_by(&self, asset: &Asset, id: TransactionId) -> Result<Option<Paid>, Failure> {
-        let transaction = match self.accounts[&asset.id].client.transaction(&id) {
+    fn paid_by(&self, committed: Committed, key: &str) -> Result<Option<Paid>, Failure> {
+        let transaction = match self.shards[committed.shard].transaction(&committed.id) {
             Err(error) if error.is_pruned() => return Ok(None),
             found => found.map_err(failure)?,
         };
+        if transaction.idempotency_key() != Some(&IdempotencyKey::of_text(self.owners[0], key)) {
+            return Err(unconfirmed(committed.id));
+        }
         Ok(transaction.outputs().first().map(|output| Paid {
             asset: transaction.asset(),
             recipient: output.condition.fingerprint(),
@@ -117,10 +141,13 @@ impl<'a> Payer<'a> {
         keys: &'a [SigningKey],
         seals: Seals,
         merge_metadata: String,
-    ) -> Self {
+    ) -> Result<Self, Failure> {
+        let first = ledgers.first()?.library().clone();
+        let shards =
+            first.shards().map_or_else(|| vec![first.clone()], |shards| shards.all().to_vec());
         let owners = keys.iter().map(SigningKey::public).collect();
         let keys = keys.iter().collect();
-        Self { ledgers, keys, owners, seals, merge_metadata, accounts: HashMap::new() }
+        Ok(Self { ledgers, shards, keys, owners, seals, merge_metadata, accounts: HashMap::new() })
     }
 
     /// Checks the due rows of an asset against its class, and that their metadata can be sealed.
@@ -154,7 +181,8 @@ impl<'a> Payer<'a> {
             return Ok(());
         }
         // Another run may have paid some of these rows since they were looked up.
-        let found = self.find(asset, &Vec::from_iter(due.iter().map(|row| row.key.as_str())))?;
+        let found =
+            self.find(asset.home, &Vec::from_iter(due.iter().map(|row| row.key.as_str())))?;
         let unpaid = due.iter().zip(found).filter(|(_, committed)| committed.is_none());
         let needed: u128 = unpaid.map(|(payment, _)| u128::from(payment.amount)).sum();
         if spendable >= needed {
@@ -169,17 +197,23 @@ impl<'a> Payer<'a> {
         )))
     }
 
-    /// Pays the due rows of an asset. Fails with the first error that is no refusal of a row.
-    pub(super) fn pay(&self, asset: &Asset, window: &mut [Payment]) -> Result<(), Failure> {
+    /// Pays those rows of a round that are in an asset. Fails with the first error that is no refusal of a row.
+    pub(super) fn pay(
+        &self,
+        asset: &Asset,
+        payments: &mut [Payment],
+        round: &[usize],
+    ) -> Result<(), Failure> {
         let account = &self.accounts[&asset.id];
-        let is_due = |row: &&mut Payment| row.asset.id == asset.id && row.status == Status::Due;
-        let due: Vec<&mut Payment> = window.iter_mut().filter(is_due).collect();
-        self.gather(account, due.iter().map(|payment| u128::from(payment.amount)).sum())?;
+        let due: Vec<usize> =
+            round.iter().copied().filter(|at| payments[*at].asset.id == asset.id).collect();
+        self.gather(account, due.iter().map(|at| u128::from(payments[*at].amount)).sum())?;
         let transfers: Vec<Transfer> =
-            due.iter().map(|payment| account.transfer(payment)).collect();
+            due.iter().map(|at| account.transfer(&payments[*at])).collect();
         let outcomes = account.client.transfer_each(&transfers, &self.keys);
         let mut first_error = None;
-        for (payment, outcome) in due.into_iter().zip(outcomes) {
+        for (at, outcome) in due.into_iter().zip(outcomes) {
+            let payment = &mut payments[at];
             match outcome {
                 Ok(sent) => {
                     payment.status =

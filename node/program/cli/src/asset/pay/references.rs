@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, HashMap};
 
 use cairn_base::exit::Failure;
+use cairn_client::Difference;
 use cairn_tables::references::{
-    are_of_one_series, earlier_keys, has_lost_digits, rewritten_keys, typographic_keys,
+    are_of_one_series, folded_key, has_lost_digits, other_keys, rewritten_keys, typographic_keys,
 };
 
 use super::{
-    review::{Asset, Ledger, Match, Request, Review},
+    review::{Ledger, Request, Review},
     rows::{Payment, Status, conflict},
 };
 use crate::{asset::table::Faults, console::progress::Progress};
@@ -34,50 +35,58 @@ pub(super) fn mark_paid(
 ) -> Result<(), Failure> {
     let mut first_rows = HashMap::new();
     review.payments.retain(|payment| {
-        let first = *first_rows.entry(payment.key.clone()).or_insert(payment.row);
+        let first = *first_rows.entry(folded_key(&payment.reference)).or_insert(payment.row);
         if first != payment.row {
             let remedy = "each payment needs its own, such as an invoice number";
             faults.add(payment.row, format!("the reference is that of row {first}: {remedy}"));
         }
         first == payment.row
     });
-    for asset in &review.assets {
-        let own = review.payments.iter_mut().filter(|payment| payment.asset.id == asset.id);
-        mark_by_keys(own.collect(), asset, ledger, faults)?;
+    // A row's home comes first, because an earlier release may have paid its reference on two shards.
+    for is_home in [true, false] {
+        for shard in 0..ledger.shards() {
+            let is_wanted = |row: &&mut Payment| {
+                row.status == Status::Due && (row.asset.home == shard) == is_home
+            };
+            mark_by_keys(
+                review.payments.iter_mut().filter(is_wanted).collect(),
+                shard,
+                ledger,
+                faults,
+            )?;
+        }
     }
-    let by_key: HashMap<&str, &Payment> =
-        review.payments.iter().map(|payment| (payment.key.as_str(), payment)).collect();
-    for asset in &review.assets {
-        check_spellings(&review.due_in(asset), &by_key, request, ledger, faults)?;
-    }
-    Ok(())
+    let rows = review.payments.iter();
+    let by_key = rows.clone().map(|payment| (folded_key(&payment.reference), payment)).collect();
+    let due: Vec<&Payment> = rows.filter(|payment| payment.status == Status::Due).collect();
+    check_spellings(&due, &by_key, request, ledger, faults)
 }
 
-/// Finds the rows whose own references are paid, and compares them with their payments.
+/// Finds the rows whose own references are paid on a shard, and compares them with their payments.
 fn mark_by_keys(
     mut payments: Vec<&mut Payment>,
-    asset: &Asset,
+    shard: usize,
     ledger: &impl Ledger,
     faults: &mut Faults,
 ) -> Result<(), Failure> {
     let mut keys = Vec::with_capacity(payments.len());
     for (at, payment) in payments.iter().enumerate() {
-        let all = earlier_keys(&payment.reference).into_iter().chain([payment.key.clone()]);
+        let all = [payment.key.clone()].into_iter().chain(other_keys(&payment.reference));
         keys.extend(all.map(|key| (at, key)));
     }
-    let found = ledger.find(asset, &Vec::from_iter(keys.iter().map(|(_, key)| key.as_str())))?;
+    let found = ledger.find(shard, &Vec::from_iter(keys.iter().map(|(_, key)| key.as_str())))?;
     let progress = Progress::items("checking", payments.len() as u64).alone();
     for ((at, key), committed) in keys.into_iter().zip(found) {
         progress.at(at as u64);
         let payment = &mut *payments[at];
         let Some(committed) = committed.filter(|_| payment.status == Status::Due) else { continue };
         payment.key = key;
-        match ledger.compare(payment)? {
-            Match::Unpaid => continue,
-            Match::Equal => {}
-            Match::Differs(difference) => {
-                faults.add(payment.row, conflict(committed.id, difference))
-            }
+        let difference = match shard == payment.asset.home {
+            true => ledger.compare(payment)?.difference(committed)?,
+            false => Some(Difference::Asset),
+        };
+        if let Some(difference) = difference {
+            faults.add(payment.row, conflict(committed.id, difference));
         }
         payment.mark_paid_earlier(committed);
     }
@@ -87,7 +96,7 @@ fn mark_by_keys(
 /// Adds a fault for each due row whose reference is another spelling of a paid one, or of one in the file.
 fn check_spellings(
     due: &[&Payment],
-    by_key: &HashMap<&str, &Payment>,
+    by_key: &HashMap<String, &Payment>,
     request: &Request<'_>,
     ledger: &impl Ledger,
     faults: &mut Faults,
@@ -100,13 +109,14 @@ fn check_spellings(
         if request.calls_new(payment.row) {
             continue;
         }
-        if has_lost_digits(&payment.key) {
+        let folded = folded_key(&payment.reference);
+        if has_lost_digits(&folded) {
             let why = "a spreadsheet may have shortened the reference, and it may be paid already: take the original file";
             found.insert(payment.row, why.to_owned());
             continue;
         }
-        let typographic = typographic_keys(&payment.key).into_iter().map(|key| (key, true));
-        let rewritten = rewritten_keys(&payment.key, request.year).into_iter();
+        let typographic = typographic_keys(&folded).into_iter().map(|key| (key, true));
+        let rewritten = rewritten_keys(&folded, request.year).into_iter();
         for (key, is_same) in typographic.chain(rewritten.map(|key| (key, false))) {
             match by_key.get(key.as_str()) {
                 None => spellings.push(Spelling { payment, key, is_same }),
@@ -140,23 +150,23 @@ fn twin(due: &Payment, other: &Payment) -> Option<(u64, String)> {
     })
 }
 
-/// The faults of the rows that are paid under one of these spellings. All rows have one asset.
+/// The faults of the rows that are paid under one of these spellings.
 fn paid_spellings(
     spellings: &[Spelling<'_>],
     ledger: &impl Ledger,
 ) -> Result<BTreeMap<u64, String>, Failure> {
     let mut faults = BTreeMap::new();
-    let Some(first) = spellings.first() else { return Ok(faults) };
-    let asset = &first.payment.asset;
     let keys = Vec::from_iter(spellings.iter().map(|spelling| spelling.key.as_str()));
-    for (Spelling { payment, key, is_same }, committed) in
-        spellings.iter().zip(ledger.find(asset, &keys)?)
-    {
+    let mut found = Vec::new();
+    for shard in 0..ledger.shards() {
+        found.extend(spellings.iter().zip(ledger.find(shard, &keys)?));
+    }
+    for (Spelling { payment, key, is_same }, committed) in found {
         let Some(committed) = committed.filter(|_| !faults.contains_key(&payment.row)) else {
             continue;
         };
         let is_alike = *is_same
-            || ledger.paid_by(asset, committed.id)?.is_none_or(|paid| {
+            || ledger.paid_by(committed, key)?.is_none_or(|paid| {
                 paid.recipient == payment.recipient.fingerprint()
                     || (paid.amount == payment.amount && !are_of_one_series(key, &payment.key))
             });

@@ -20,16 +20,22 @@ pub(super) trait Ledger {
     /// The id of the asset with a name.
     fn resolve(&self, name: &AssetName) -> Result<TransactionId, Failure>;
 
-    /// The asset with an id that [`Ledger::resolve`] has returned for this name.
+    /// The same for a value of the file. The inner error says that no single asset has the name.
+    fn find_asset(&self, name: &AssetName) -> Result<Result<TransactionId, String>, Failure>;
+
+    /// The asset with an id that was returned for this name.
     fn open(&mut self, id: TransactionId, name: &AssetName) -> Result<Asset, Failure>;
 
-    /// For each idempotency key, the transaction that has used it at the home of the asset.
-    fn find(&self, asset: &Asset, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure>;
+    /// How many shards there are; 1 for a single ledger. Each knows only its own idempotency keys.
+    fn shards(&self) -> usize;
 
-    /// The first output of such a transaction. `None` if its block is pruned.
-    fn paid_by(&self, asset: &Asset, id: TransactionId) -> Result<Option<Paid>, Failure>;
+    /// For each idempotency key, the transaction that has used it on a shard.
+    fn find(&self, shard: usize, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure>;
 
-    /// Compares a payment with the transaction that has used its idempotency key.
+    /// The first output of such a transaction. `None` if its block is pruned. Fails if it has another key.
+    fn paid_by(&self, committed: Committed, key: &str) -> Result<Option<Paid>, Failure>;
+
+    /// Compares a payment with the transaction that has used its idempotency key at the home of its asset.
     fn compare(&self, payment: &Payment) -> Result<Match, Failure>;
 }
 
@@ -37,8 +43,8 @@ pub(super) trait Ledger {
 pub(super) struct Asset {
     /// Its id at its home.
     pub(super) id: TransactionId,
-    /// The shard that has its payments, and their idempotency keys.
-    pub(super) home: Option<String>,
+    /// The index of the shard on which it is paid.
+    pub(super) home: usize,
     pub(super) decimals: Decimals,
     /// The name that the user gave, then those that the ledger has.
     pub(super) names: Vec<String>,
@@ -48,6 +54,7 @@ pub(super) struct Asset {
 pub(super) struct Committed {
     pub(super) id: TransactionId,
     pub(super) height: Option<Height>,
+    pub(super) shard: usize,
 }
 
 /// Who got how much by an earlier payment.
@@ -86,6 +93,25 @@ pub(super) struct Review {
     pub(super) warnings: Vec<String>,
 }
 
+/// The failure if the ledger does not show the payment that a lookup has named.
+pub(super) fn unconfirmed(id: TransactionId) -> Failure {
+    Failure::general(format!(
+        "a validator names transaction {id} as an earlier payment, which further answers contradict; \
+         nothing was paid: try again, or with another --url"
+    ))
+}
+
+impl Match {
+    /// How the payment differs from the transaction that a lookup has named for its key.
+    pub(super) fn difference(self, committed: Committed) -> Result<Option<Difference>, Failure> {
+        match self {
+            Self::Equal => Ok(None),
+            Self::Differs(difference) => Ok(Some(difference)),
+            Self::Unpaid => Err(unconfirmed(committed.id)),
+        }
+    }
+}
+
 impl Asset {
     pub(super) fn name(&self) -> &str {
         &self.names[0]
@@ -122,8 +148,7 @@ impl Review {
         }
         if request.is_batch {
             review.warnings.extend(batch::warning(&review.payments));
-            batch::mark_paid(&mut review.payments, request, ledger, faults)?;
-            batch::check_lookalikes(&review.payments, &plan.payout.lookalikes, faults);
+            batch::mark_paid(&mut review.payments, &plan.payout, request, ledger, faults)?;
         } else {
             references::mark_paid(&mut review, request, ledger, faults)?;
         }
@@ -182,10 +207,7 @@ impl Review {
                 let many = format!("column {:?} names more than {ASSETS_MAX} assets", column.name);
                 return Err(request.stop(vec![format!("{many}: divide the file")]));
             }
-            let named = UnitColumn::asset_name(value).parse::<AssetName>().and_then(|name| {
-                let id = ledger.resolve(&name).map_err(|failure| failure.message)?;
-                Ok((id, name))
-            });
+            let named = named_asset(value, ledger)?;
             let asset = match named {
                 Ok((id, name)) => Ok(self.add(ledger.open(id, &name)?)),
                 Err(why) => Err(format!(
@@ -224,17 +246,30 @@ impl Review {
                     cells.filter(|(_, own)| own.as_ref().is_ok_and(|own| own.id == asset.id));
                 let cells = Vec::from_iter(cells.map(|((row, value), _)| (*row, value.as_str())));
                 let unit = Unit { names: &asset.names, has_decimals: !asset.decimals.is_zero() };
-                let is_other_asset = |value: &str| {
-                    let name = UnitColumn::asset_name(value).parse::<AssetName>();
-                    let id = name.ok().and_then(|name| ledger.resolve(&name).ok());
-                    id.is_some_and(|id| id != asset.id)
+                let mut failure = None;
+                let is_same = |value: &str| {
+                    let named = named_asset(value, ledger).map_err(|cause| failure = Some(cause));
+                    Some(named.ok()?.ok()?.0 == asset.id)
                 };
-                match column.check(&cells, &unit, is_other_asset) {
+                let outcome = column.check(&cells, &unit, is_same);
+                failure.map_or(Ok(()), Err)?;
+                match outcome {
                     Ok(warning) => self.warnings.extend(warning),
                     Err(doubt) => doubts.push(doubt),
                 }
             }
         }
         if doubts.is_empty() { Ok(()) } else { Err(request.stop(doubts)) }
+    }
+}
+
+/// The asset that a value of the file names, or why it names none.
+fn named_asset(
+    value: &str,
+    ledger: &impl Ledger,
+) -> Result<Result<(TransactionId, AssetName), String>, Failure> {
+    match UnitColumn::asset_name(value).parse::<AssetName>() {
+        Ok(name) => Ok(ledger.find_asset(&name)?.map(|id| (id, name))),
+        Err(why) => Ok(Err(why)),
     }
 }

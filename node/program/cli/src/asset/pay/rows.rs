@@ -38,6 +38,8 @@ pub(super) struct Payment {
     pub(super) reference: String,
     /// Its idempotency key.
     pub(super) key: String,
+    /// The row that must be committed before this one is sent.
+    pub(super) follows: Option<u64>,
     pub(super) recipient: Condition,
     pub(super) asset: Rc<Asset>,
     pub(super) amount: u64,
@@ -100,6 +102,7 @@ impl Payment {
         Ok(Self {
             row: row.row,
             key: references::key(&reference),
+            follows: None,
             reference,
             recipient,
             asset,

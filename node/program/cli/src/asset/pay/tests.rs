@@ -11,6 +11,7 @@ use super::{
     Arguments,
     review::{Asset, Committed, Ledger, Match, Paid, Review},
     rows::{Payment, Status},
+    schedule::Schedule,
 };
 use crate::{asset::table::Faults, context::names::AssetName};
 
@@ -23,41 +24,69 @@ struct Line {
     arguments: Arguments,
 }
 
-/// The committed payments. The id of each begins with its index.
 #[derive(Default)]
-struct Memory(Vec<Transaction>);
+struct Memory {
+    /// The id of each begins with its index.
+    transactions: Vec<Transaction>,
+    /// Whether `jpy` and `silver` are at home on a second shard.
+    has_shards: bool,
+    /// Whether only the lookup of keys knows the transactions.
+    contradicts_itself: bool,
+}
 
 struct Transaction {
+    shard: usize,
     key: String,
     paid: Paid,
     metadata: String,
 }
 
+/// A command that has passed its review.
+struct Running {
+    payments: Vec<Payment>,
+    schedule: Schedule,
+    warnings: String,
+}
+
 impl Ledger for Memory {
     fn resolve(&self, name: &AssetName) -> Result<TransactionId, Failure> {
+        self.find_asset(name)?.map_err(Failure::general)
+    }
+
+    fn find_asset(&self, name: &AssetName) -> Result<Result<TransactionId, String>, Failure> {
+        if name.to_string() == "slow" {
+            return Err(Failure::general("no answer"));
+        }
         let at = ASSETS.iter().position(|(known, _)| *known == name.to_string());
-        at.map(|at| TransactionId([at as u8; 32])).ok_or_else(|| Failure::general("no such class"))
+        Ok(at.map(|at| TransactionId([at as u8; 32])).ok_or_else(|| "no such class".to_owned()))
     }
 
     fn open(&mut self, id: TransactionId, name: &AssetName) -> Result<Asset, Failure> {
-        let decimals = Decimals(ASSETS[usize::from(id.0[0])].1);
-        Ok(Asset { id, home: None, decimals, names: vec![name.to_string()] })
+        let at = usize::from(id.0[0]);
+        let names = vec![name.to_string()];
+        Ok(Asset { id, home: at % self.shards(), decimals: Decimals(ASSETS[at].1), names })
     }
 
-    fn find(&self, _: &Asset, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure> {
+    fn shards(&self) -> usize {
+        1 + usize::from(self.has_shards)
+    }
+
+    fn find(&self, shard: usize, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure> {
         let find = |key: &&str| {
-            let at = self.0.iter().position(|transaction| transaction.key == *key)?;
-            Some(Committed { id: TransactionId([at as u8; 32]), height: None })
+            let id = TransactionId([self.position(shard, key)? as u8; 32]);
+            Some(Committed { id, height: None, shard })
         };
         Ok(keys.iter().map(find).collect())
     }
 
-    fn paid_by(&self, _: &Asset, id: TransactionId) -> Result<Option<Paid>, Failure> {
-        Ok(Some(self.0[usize::from(id.0[0])].paid))
+    fn paid_by(&self, committed: Committed, _: &str) -> Result<Option<Paid>, Failure> {
+        Ok(Some(self.transactions[usize::from(committed.id.0[0])].paid))
     }
 
     fn compare(&self, payment: &Payment) -> Result<Match, Failure> {
-        let earlier = self.0.iter().find(|transaction| transaction.key == payment.key).unwrap();
+        let at =
+            self.position(payment.asset.home, &payment.key).filter(|_| !self.contradicts_itself);
+        let Some(earlier) = at.map(|at| &self.transactions[at]) else { return Ok(Match::Unpaid) };
         let Paid { asset, recipient, amount } = earlier.paid;
         Ok(if asset != payment.asset.id {
             Match::Differs(Difference::Asset)
@@ -72,8 +101,50 @@ impl Ledger for Memory {
 }
 
 impl Memory {
-    /// Runs the command. In its flags, `~` is a blank. Returns its warnings.
+    fn position(&self, shard: usize, key: &str) -> Option<usize> {
+        self.transactions.iter().position(|earlier| earlier.shard == shard && earlier.key == key)
+    }
+
+    /// Runs the command alone. Returns its warnings.
     fn pay(&mut self, file: &str, flags: &str) -> Result<String, String> {
+        let mut run = self.start(file, flags)?;
+        while self.send_round(&mut run, || true) {}
+        let is_paid = |row: &Payment| matches!(row.status, Status::Paid | Status::PaidEarlier);
+        assert!(run.payments.iter().all(is_paid), "the ledger refuses a row of {file}");
+        Ok(run.warnings)
+    }
+
+    /// Sends the next rows, of which those are lost for which `arrives` is false. Returns whether the run goes on.
+    fn send_round(&mut self, run: &mut Running, mut arrives: impl FnMut() -> bool) -> bool {
+        let round = run.schedule.next_round();
+        let mut is_alive = !round.is_empty();
+        for &at in &round {
+            let payment = &mut run.payments[at];
+            if !arrives() {
+                is_alive = false;
+                continue;
+            }
+            payment.status = match self.compare(payment).unwrap() {
+                Match::Equal => Status::PaidEarlier,
+                Match::Differs(_) => Status::Refused,
+                Match::Unpaid => {
+                    let recipient = payment.recipient.fingerprint();
+                    self.transactions.push(Transaction {
+                        shard: payment.asset.home,
+                        key: payment.key.clone(),
+                        paid: Paid { asset: payment.asset.id, recipient, amount: payment.amount },
+                        metadata: payment.metadata.clone(),
+                    });
+                    Status::Paid
+                }
+            };
+        }
+        run.schedule.settle(&round, &mut run.payments);
+        is_alive
+    }
+
+    /// Reviews a file. In the flags, `~` is a blank.
+    fn start(&mut self, file: &str, flags: &str) -> Result<Running, String> {
         let flags = flags.split_whitespace().map(|word| word.replace('~', " "));
         let line = ["pay".to_owned(), "pay.csv".to_owned()].into_iter().chain(flags);
         let arguments = Line::try_parse_from(line).unwrap().arguments;
@@ -82,15 +153,12 @@ impl Memory {
         let review = Review::of(&plan, &arguments.request(2027), self, &mut faults);
         let review = review.map_err(|failure| failure.message)?;
         faults.check(&arguments.file).map_err(|failure| failure.message)?;
-        for payment in review.payments.iter().filter(|payment| payment.status == Status::Due) {
-            let is_used = self.0.iter().any(|transaction| transaction.key == payment.key);
-            assert!(!is_used, "the ledger would refuse row {}", payment.row);
-            let recipient = payment.recipient.fingerprint();
-            let paid = Paid { asset: payment.asset.id, recipient, amount: payment.amount };
-            let metadata = payment.metadata.clone();
-            self.0.push(Transaction { key: payment.key.clone(), paid, metadata });
-        }
-        Ok([plan.warnings, review.warnings].concat().join("\n"))
+        let warnings = [plan.warnings, review.warnings].concat().join("\n");
+        Ok(Running {
+            schedule: Schedule::new(&review.payments),
+            payments: review.payments,
+            warnings,
+        })
     }
 }
 
@@ -112,20 +180,21 @@ fn mistyped_key() -> PublicKey {
 /// paid with parts of the warnings after `…`, or parts of the message between `…`.
 type Run<'a> = (&'a str, &'a str, Result<&'a str, &'a str>);
 
-/// The runs of each list share a ledger. `--asset eur` is the default.
+/// The runs of each list share a ledger with two shards. `--asset eur` is the default.
 fn check<'a>(ledgers: impl IntoIterator<Item = &'a [Run<'a>]>) {
     let mut failures = Vec::new();
     let keys = [("@B", key(0)), ("@C", key(1)), ("@X", mistyped_key())];
     for runs in ledgers {
-        let mut ledger = Memory::default();
+        let mut ledger = Memory { has_shards: true, ..Memory::default() };
         for (file, flags, expected) in runs {
             let text = file.replace('|', "\n");
             let text =
                 keys.iter().fold(text, |text, (name, key)| text.replace(name, &key.to_string()));
             let asset = if flags.contains("--asset") { "" } else { "--asset eur" };
-            let before = ledger.0.len();
+            let before = ledger.transactions.len();
             let found = ledger.pay(&text, &format!("{asset} {flags}")).map(|warnings| {
-                let shares = ledger.0[before..].iter().map(|new| new.paid.amount.to_string());
+                let shares =
+                    ledger.transactions[before..].iter().map(|new| new.paid.amount.to_string());
                 (Vec::from_iter(shares).join(" "), warnings)
             });
             let has = |text: &str, parts: &str| parts.split('…').all(|part| text.contains(part));
@@ -168,11 +237,39 @@ fn a_column_that_may_change_a_row_stops_the_command_and_others_do_not() {
         ("ccy",           "USD",      "USD",       "",                            Err("as they are in eur")),
         ("asset",         "silver",   "silver",    "--asset gold",                Err("as they are in gold")),
         ("unit",          "cents",    "cents",     "",                            Err("as they are in eur")),
-        ("currency",      "USD",      "USD",       "--asset gold",                Ok("1 2…which is paid in gold")),
+        ("currency",      "USD",      "USD",       "--asset gold",                Err("as they are in gold")),
+        ("currency",      "USD",      "JPY",       "--asset gold --only currency=USD", Ok("1")),
+        ("currency",      "US Dollar", "US Dollar", "",                           Err("as they are in eur")),
+        ("currency",      "SOL",      "SOL",       "--only currency=SOL",         Err("as they are in eur")),
+        ("currency",      "392",      "392",       "",                            Err("as they are in eur")),
+        ("currency",      "392",      "Japanese Yen", "--asset jpy",              Ok("1 2")),
+        ("token",         "SOL",      "SOL",       "",                            Err("as they are in eur")),
+        ("Pénznem",       "Ft",       "Ft",        "",                            Err("as they are in eur")),
+        ("network",       "mainnet",  "mainnet",   "",                            Ok("100 200…which is paid in eur")),
+        ("unit",          "slow",     "slow",      "",                            Err("no answer")),
+        ("approval",      "approved", "pending",   "",                            not_due),
+        ("approval",      "not yet",  "not yet",   "",                            not_due),
+        ("approval",      "yes",      "ask Anna",  "",                            not_due),
+        ("approved by",   "Anna",     "pending",   "",                            not_due),
+        ("approved by",   "Anna",     "Ben",       "",                            Ok("100 200")),
+        ("approval",      "2027-01-02", "AP-17",   "",                            Ok("100 200")),
+        ("approved",      "yes",      "1",         "",                            Ok("100 200")),
+        ("state",         "completed", "pending",  "",                            not_due),
+        ("state",         "completed", "completed", "",                           not_due),
+        ("payment state", "wip",      "final",     "",                            not_due),
+        ("state",         "OK",       "NY",        "",                            Ok("100 200")),
+        ("x",             "sent",     "pending",   "",                            not_due),
+        ("Stan",          "do zapłaty", "anulowano", "",                          not_due),
+        ("note",          "",         "CANCELLED - see mail", "",                 not_due),
+        ("note",          "",         "wrong key so do not pay", "",            not_due),
+        ("type",          "Invoice",  "Credit note", "",                          Err("direction…--only 'type=Invoice'")),
+        ("type",          "Credit note", "Credit note", "",                       Ok("100 200")),
+        ("employment status", "full-time", "part-time", "",                       Ok("100 200")),
+        ("employment status", "active", "terminated", "",                         not_due),
         ("currency",      "EUR",      "€",         "",                            Ok("100 200")),
         ("currency",      "EUR",      "",          "",                            Ok("100 200")),
         ("status",        "open",     "paid",      "",                            not_due),
-        ("Zahlungsstatus", "storniert", "storniert", "",                          not_due),
+        ("Zahlungsstatus", "storniert", "storniert", "",                          Err("no row is due")),
         ("status",        "approved", "pending",   "",                            not_due),
         ("status",        "approved", "",          "",                            not_due),
         ("paid on",       "",         "2027-01-02", "",                           not_due),
@@ -207,12 +304,16 @@ fn a_currency_is_also_found_in_amounts_headings_and_json() {
     let json = r#"{"recipient":"@B","amount":1,"reference":"A","currency":"EUR"}|{"recipient":"@C","amount":2,"reference":"B","currency":"JPY"}"#;
     #[rustfmt::skip]
     check([
-        (signs, "--number amount",                               Err("\"unit of amount\" names several")),
+        (signs, "--number amount",                               Err("\"unit of amount\" (from the amounts…names several")),
         (signs, "--number amount --only unit~of~amount=€",       Ok("100")),
         (signs, "--number amount --asset-column unit~of~amount", Ok("100 2")),
         (json,  "",                                              Err("several currencies")),
         (json,  "--only currency=EUR",                           Ok("100")),
         (json,  "--asset-column currency",                       Ok("100 2")),
+        ("Currency: JPY|recipient,amount,reference|@B,1,A-1|@C,2,A-2",        "", Err("as they are in eur")),
+        ("All amounts in USD|recipient,amount,reference|@B,1,A-1|@C,2,A-2",   "", Err("as they are in eur")),
+        ("Wages in thousands|recipient,amount,reference|@B,1,A-1|@C,2,A-2",   "", Err("as they are in eur")),
+        ("ALL WAGES OF BOB (€)|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Ok("100 200")),
         ("recipient,amount,reference|@B,$1,A-1",        "--number amount",              Err("as they are in eur")),
         ("recipient,amount (JPY),reference|@B,1,A-1",   "--amount-column amount~(JPY)", Err("as they are in eur")),
         ("recipient,amount_cents,reference|@B,1,A-1",   "--amount-column amount_cents", Err("as they are in eur")),
@@ -235,6 +336,14 @@ fn a_row_is_checked_whole() {
         ("recipient,amount,reference,note|@B,1,250,1001|@C,20,1002",           "", cut),
         ("recipient,amount,reference|@B,1,250.00",                             "", cut),
         ("recipient;reference;amount;note|@B;A-1;1;250|@C;A-2;20;",            "", cut),
+        ("recipient,reference,amount,date|@B,A-1,1,250|@C,A-2,2,500",          "", cut),
+        ("recipient,reference,amount,date|@B,A-1,1,250|@C,A-2,2,20270104",     "", cut),
+        ("recipient;reference;amount;IBAN|@B;A-1;1;250|@C;A-2;2;500",          "", cut),
+        ("recipient,amount,reference,date|@B,1,250,A-1",                       "", cut),
+        ("recipient,amount,reference,period|@B,1,250,A-1",                     "", cut),
+        ("recipient,amount,reference,period|@B,2500,17,2027-01",               "", Ok("250000")),
+        ("recipient,amount,reference,project|@B,2500,17,P-7",                  "", Ok("250000")),
+        ("recipient,reference,amount,days|@B,A-1,1,20|@C,A-2,2,15",            "", Ok("100 200")),
         ("recipient,amount,note|@B,1,250.00|@C,20.00,",            "--batch b",    cut),
         ("recipient,reference,amount,x|@B,A-1,1,50|@C,A-2,2,75",   "--number x",   Ok("100 200")),
         ("recipient,reference,amount,x|@B,A-1,1,50|@C,A-2,2,rent", "--keep 2",     Ok("100 200")),
@@ -267,7 +376,11 @@ fn a_reference_that_only_looks_new_stops_the_command() {
         ][..],
         &[
             ("recipient,amount,reference|@B,1,INV–77",             "", Ok("100")),
-            ("recipient,amount,reference|@B,1,INV-77",             "", Err("paid already")),
+            ("recipient,amount,reference|@B,1,INV-77",             "", changed),
+            ("recipient,amount,reference|@B,1,INV-77",             "--asset jpy", changed),
+            ("recipient,amount,reference|@B,1,INV–77",             "--asset jpy", Err("the reference was paid")),
+            ("recipient,amount,reference|@B,1,INV-78",             "", Ok("100")),
+            ("recipient,amount,reference|@B,1,INV–78",             "", Err("paid already")),
             ("recipient,amount,reference|@B,1,A-1|@C,1,A–1",       "", Err("row 3: the reference is that of row 2")),
             ("recipient,amount,reference|@B,1,1.1|@B,1,1.10",      "", Err("row 3: a spreadsheet takes")),
             ("recipient,amount,reference|@B,1,1.1|@C,1,1.10",      "", Ok("100 100…row 3: a spreadsheet changes")),
@@ -280,6 +393,8 @@ fn a_reference_that_only_looks_new_stops_the_command() {
 #[test]
 fn a_batch_pays_each_row_once() {
     let mixed = "recipient,amount,ccy|@B,1,EUR|@B,7,JPY";
+    let twice = "recipient,amount|@B,1|@C,2|@B,1.00";
+    let json = r#"{"recipient":"@B","amount":1}|{"recipient":"@B","amount":1}"#;
     #[rustfmt::skip]
     check([
         &[
@@ -302,5 +417,30 @@ fn a_batch_pays_each_row_once() {
             (mixed, "--batch jan --asset-column ccy",         Ok("")),
             ("recipient,amount,status|@B,1,paid|@B,1,open", "--batch jan --only status=open", Err("row 3…an equal one")),
         ],
+        &[
+            (twice, "--batch jan --last 3",   Ok("100 200")),
+            (twice, "--batch jan --skip 2-3", Err("row 4…an equal one")),
+            (json,  "--batch jan --skip 1",   Err("row 2…an equal one")),
+            (twice, "--batch jan",            Ok("100…an earlier row")),
+            (twice, "--batch jan --skip 2-3", Ok("")),
+        ],
     ]);
+}
+
+#[test]
+fn a_reference_is_paid_under_the_key_that_earlier_releases_look_up() {
+    let mut ledger = Memory::default();
+    ledger.pay(&format!("recipient,amount,reference\n{},1,inv–77", key(0)), "--asset eur").unwrap();
+    assert_eq!(ledger.transactions[0].key, "INV–77");
+}
+
+#[test]
+fn a_payment_that_only_the_lookup_knows_stops_the_command() {
+    let file = format!("recipient,amount,invoice\n{},1,A-1", key(0));
+    for flags in ["--asset eur --reference-column invoice", "--asset eur --batch jan"] {
+        let mut ledger = Memory::default();
+        ledger.pay(&file, flags).unwrap();
+        ledger.contradicts_itself = true;
+        assert!(ledger.start(&file, flags).is_err_and(|why| why.contains("contradict")), "{flags}");
+    }
 }

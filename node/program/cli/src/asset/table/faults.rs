@@ -22,6 +22,7 @@ impl Faults {
             return Ok(());
         }
         let mut faults: Vec<_> = self.0.into_iter().map(|(why, rows)| (rows, why)).collect();
+        faults.iter_mut().for_each(|(rows, _)| rows.sort_unstable());
         faults.sort_unstable();
         let mut message = format!("{}: nothing was written:\n", file.display());
         let mut all = Vec::new();

@@ -5,7 +5,7 @@ use cairn_api_types::address::address_of;
 use cairn_client::Condition;
 use cairn_testing::Random;
 
-use super::{Memory, key, mistyped_key};
+use super::{Memory, Status, key, mistyped_key};
 
 const SEEDS: u64 = 500;
 const PEOPLE: u64 = 4;
@@ -215,19 +215,18 @@ impl Table {
         (lines.join("\n"), flags.join(" "))
     }
 
-    /// Whether the ledger has exactly one payment for each row that is not cancelled.
-    fn is_paid_in(&self, ledger: &Memory) -> bool {
+    /// How many rows that are not cancelled lack their payment. `None` if the ledger has a payment without a row.
+    fn unpaid_in(&self, ledger: &Memory) -> Option<usize> {
         let of_row = |row: &Row| {
             let recipient = Condition::Ed25519(key(row.person)).fingerprint();
-            (recipient.sha256, u8::from(row.is_yen), row.shares)
+            (recipient, u8::from(row.is_yen), row.shares)
         };
         let mut due = Vec::from_iter(self.rows.iter().filter(|row| !row.is_cancelled).map(of_row));
-        let paid = ledger.0.iter().map(|transaction| transaction.paid);
-        let mut paid =
-            Vec::from_iter(paid.map(|paid| (paid.recipient.sha256, paid.asset.0[0], paid.amount)));
-        due.sort_unstable();
-        paid.sort_unstable();
-        due == paid
+        for paid in ledger.transactions.iter().map(|transaction| transaction.paid) {
+            let is_paid = |row: &_| *row == (paid.recipient, paid.asset.0[0], paid.amount);
+            due.swap_remove(due.iter().position(is_paid)?);
+        }
+        Some(due.len())
     }
 }
 
@@ -267,7 +266,7 @@ fn each_row_of_a_changed_table_is_paid_once_and_rightly_or_the_command_stops() {
             let changes = [RewrittenReferences, UnquotedAmounts, MistypedKey, ForgottenFlags];
             let change = match (version, random.below(10)) {
                 (0, ..7) | (_, ..3) => Nothing,
-                (1, 3) if !ledger.0.is_empty() => CorrectedAmount,
+                (1, 3) if !ledger.transactions.is_empty() => CorrectedAmount,
                 (1, 4..7) => RewrittenReferences,
                 _ => random.pick(&changes),
             };
@@ -277,7 +276,7 @@ fn each_row_of_a_changed_table_is_paid_once_and_rightly_or_the_command_stops() {
             }
             table.add_rows(1 - version + random.below(4), random);
             let (file, flags) = table.write(change, random);
-            let before = ledger.0.len();
+            let before = ledger.transactions.len();
             let outcome = ledger.pay(&file, &flags);
             story += &format!("\n{change:?} {flags}\n{file}\n{outcome:?}");
             is_clean &= change == Nothing;
@@ -286,10 +285,10 @@ fn each_row_of_a_changed_table_is_paid_once_and_rightly_or_the_command_stops() {
                 || matches!(table.series, Series::Long(16..))
                 || outcome
                     .as_ref()
-                    .is_err_and(|why| why.contains("an equal one that --only leaves out"));
+                    .is_err_and(|why| why.contains("an equal one that the flags leave out"));
             repeated += usize::from(outcome.is_ok() && before > 0);
             let is_right = match outcome {
-                Ok(_) => table.is_paid_in(&ledger),
+                Ok(_) => table.unpaid_in(&ledger) == Some(0),
                 Err(_) => may_stop,
             };
             if !is_right {
@@ -301,4 +300,45 @@ fn each_row_of_a_changed_table_is_paid_once_and_rightly_or_the_command_stops() {
     let examples = failures[..failures.len().min(8)].join("\n\n");
     assert!(failures.is_empty(), "{} seeds fail:\n{examples}", failures.len());
     assert!(repeated as u64 > SEEDS / 4, "only {repeated} second versions were paid");
+}
+
+#[test]
+fn interrupted_and_overlapping_runs_with_parts_of_a_table_pay_no_row_twice() {
+    let mut refusals = 0;
+    for seed in 0..SEEDS / 2 {
+        let random = &mut Random::new(seed);
+        let series = random.pick(&[Series::Invoices, Series::Missing, Series::Missing]);
+        let mut table = Table { series, has_statuses: false, ..Table::new(random) };
+        table.add_rows(2 + random.below(11), random);
+        let people = random.pick(&[1, 2]);
+        table.rows.iter_mut().for_each(|row| row.person %= people);
+        let mut ledger = Memory { has_shards: random.permille(500), ..Memory::default() };
+        for _ in 0..2 {
+            let mut runs = Vec::new();
+            let mut unstarted = 2;
+            while unstarted > 0 || !runs.is_empty() {
+                if unstarted > 0 && (runs.is_empty() || random.permille(600)) {
+                    unstarted -= 1;
+                    let mut rows = table.rows.clone();
+                    shuffle(&mut rows, random);
+                    rows.truncate(1 + random.below(rows.len() as u64) as usize);
+                    let (file, flags) = Table { rows, ..table }.write(Change::Nothing, random);
+                    let new = random.pick(&["", "--new 1-99"]);
+                    runs.extend(ledger.start(&file, &format!("{flags} {new}")).ok());
+                    continue;
+                }
+                let at = random.below(runs.len() as u64) as usize;
+                let arriving = random.pick(&[1000, 1000, 1000, 300]);
+                if !ledger.send_round(&mut runs[at], || random.permille(arriving)) {
+                    let rows = runs.remove(at).payments;
+                    refusals += u64::from(rows.iter().any(|row| row.status == Status::Refused));
+                }
+                assert!(table.unpaid_in(&ledger).is_some(), "seed {seed} pays a row twice");
+            }
+        }
+        let (file, flags) = table.write(Change::Nothing, random);
+        ledger.pay(&file, &flags).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+        assert_eq!(table.unpaid_in(&ledger), Some(0), "seed {seed}");
+    }
+    assert!(refusals > SEEDS / 50, "only {refusals} runs met another one");
 }
