@@ -17,6 +17,7 @@ const properties = {
   count: { type: 'integer' },
   weight: { type: 'number' },
   paid: { type: 'boolean' },
+  note: { type: ['string', 'null'] },
   ended: { type: ['string', 'null'], format: 'date' }
 }
 writeFileSync(join(DATA, 'bill.json'), JSON.stringify({ required: ['no', 'ended'], properties: { no: { type: 'string' }, ...properties } }))
@@ -82,6 +83,7 @@ for (const [name, source] of [['bill', 'its schema'], ['plain', 'its values']]) 
       await filter(page, field, comparison, value)
       await assertRows(page, rows, `${field} ${comparison} ${value}`)
       assert.ok((await page.getByRole('status').innerText()).includes(reading), reading)
+      assert.equal(await page.getByRole('alert').count(), 0, reading)
     }
     await close(page)
   })
@@ -101,6 +103,36 @@ test('a value with two meanings or none is refused with an example, and stays in
     assert.equal((await fetch(`${page.url()}&format=csv`)).status, 400)
   }
   await assertFitsAndIsAccessible(page)
+  await leave(page)
+})
+
+const withCondition = (name, condition) => `${root}/explorer/classes/${name}?filter=${encodeURIComponent(condition)}`
+
+test('a condition that orders dates or numbers as text is refused, or flagged if no schema gives the type', async () => {
+  const page = await visit('classes/bill')
+  for (const [condition, example] of [
+    ['asset.due < "31.01.2027"', /due .* dates.* such as "2027-01-31"/], ['asset.due < "2027-31-01"', /such as "2027-01-31"/],
+    ["asset.paid = true or not (asset.at ≥ '2027-2-1')", /such as "2027-02-01"/], ['asset.due < 2027', /matches no text/],
+    ['asset.fee > "20,5"', /such as 20\.5/], ['asset.count > "5"', /such as 5 /]
+  ]) {
+    assert.equal((await page.goto(withCondition('bill', condition))).status(), 400, condition)
+    assert.match(await page.getByRole('alert').innerText(), example)
+    assert.deepEqual(await page.locator('.tools, .sheet').allInnerTexts(), [], condition)
+    assert.equal(await page.getByLabel('Condition').inputValue(), condition)
+    assert.equal((await fetch(`${page.url()}&format=csv`)).status, 400)
+    assert.equal((await page.goto(withCondition('plain', condition))).status(), 200, condition)
+    assert.match(await page.getByRole('alert').innerText(), /^These rows may be wrong/)
+    assert.match(await page.getByRole('alert').innerText(), example)
+  }
+  await assertFitsAndIsAccessible(page)
+  for (const [condition, rows] of [
+    ['asset.due >= "2027-01"', 'BC'], ['asset.due > "2027-01-01"', 'B'], ['asset.due > ""', 'ABC'], ['asset.at < "2027-01-01T00:00:00Z"', 'A'],
+    ['asset.fee > "20.5"', 'BC'], ['asset.no > "B"', 'CD'], ['asset.sent = "24.12.2026"', 'D']
+  ]) {
+    await page.goto(withCondition('bill', condition))
+    await assertRows(page, rows, condition)
+    assert.equal(await page.getByRole('alert').count(), 0, condition)
+  }
   await leave(page)
 })
 
@@ -192,6 +224,24 @@ test('an emptied field becomes null if it may, and a date is checked', async () 
   assert.match(await send(page, '#edit', { at: '2027-01-31 14:30+01:00', fee: '20,5' }), /^fee: Write a number/)
   assert.match(await send(page, '#edit', { fee: '0.123456789012345678901230' }), /^Saved/)
   assert.equal(await stored(id), '{"at":"2027-01-31T14:30:00+01:00","ended":null,"fee":"0.123456789012345678901230","no":"F"}')
+  await leave(page)
+})
+
+test('an optional field that may be null can also be left out', async () => {
+  const id = create('bill', '"no": "H", "ended": null, "note": "late"')
+  const page = await withKey(`try?record=${id}`)
+  const ifEmpty = (label) => page.getByLabel('If note is empty', { exact: true }).selectOption({ label }, { timeout: 5000 })
+  assert.match(await send(page, '#edit', { note: '' }), /^Saved/)
+  assert.equal(await stored(id), '{"ended":null,"no":"H","note":null}')
+  await ifEmpty('leave out')
+  by(`record update ${id} --revision 2 --data`, '{"no": "H", "ended": null, "note": "paid"}')
+  assert.match(await send(page, '#edit', {}), /^Not saved/)
+  assert.match(await send(page, '#edit', {}), /^Saved/)
+  assert.equal(await stored(id), '{"ended":null,"no":"H"}')
+  await ifEmpty('null')
+  assert.match(await send(page, '#edit', {}), /^Saved/)
+  assert.equal(await stored(id), '{"ended":null,"no":"H","note":null}')
+  await assertFitsAndIsAccessible(page)
   await leave(page)
 })
 

@@ -73,6 +73,16 @@ function asTextarea (input) {
   return area
 }
 
+const emptinessOf = (input) => input.parentElement.querySelector('.emptiness select')
+
+/** An optional field that may be null has two ways of being empty. */
+function offerEmptiness (input, value) {
+  const options = [new Option('null', 'null'), new Option('leave out', 'absent')]
+  const chooser = make('select', { ariaLabel: `If ${visible(input.dataset.field)} is empty` }, ...options)
+  chooser.value = chooser.dataset.shown = value === undefined ? 'absent' : 'null'
+  input.after(make('small', { className: 'emptiness' }, 'If empty: ', chooser))
+}
+
 function show (given, revision) {
   const name = given.dataset.field
   const value = isClosed(revision, name) ? undefined : memberOf(revision.data, name)
@@ -86,7 +96,9 @@ function show (given, revision) {
   const isStale = value !== undefined && value !== null && !isChoice && input.dataset.types === undefined && TEXTS.includes(input.dataset.type) !== (typeof value === 'string')
   input.toggleAttribute('data-stale', isStale)
   Object.assign(input.dataset, { shown: input.value, shownType: input.dataset.type })
-  if (!isChoice) input.placeholder = value === null || (text && input.dataset.nullable) ? 'null' : ''
+  emptinessOf(input)?.parentElement.remove()
+  if (input.dataset.nullable === 'optional' && !isClosed(revision, name)) offerEmptiness(input, value)
+  if (!isChoice) input.placeholder = !emptinessOf(input) && (value === null || (text && input.dataset.nullable)) ? 'null' : ''
   // The validators know best what is missing.
   input.required = false
   input.parentElement.querySelector('.sealing-note')?.remove()
@@ -100,16 +112,19 @@ function show (given, revision) {
 }
 
 const isRemoved = (input) => Boolean(input.parentElement.querySelector('.sealing-note input')?.checked)
-const isEdited = (input) => input.value !== input.dataset.shown || isRemoved(input) || Boolean(input.value && chosenType(input))
+const chosenEmptiness = (input) => emptinessOf(input)?.value === emptinessOf(input)?.dataset.shown ? undefined : emptinessOf(input).value
+const isEdited = (input) => input.value !== input.dataset.shown || isRemoved(input) || Boolean(input.value ? chosenType(input) : chosenEmptiness(input))
+const isNullIfEmpty = (input) => input.dataset.nullable === 'required' || emptinessOf(input)?.value === 'null'
 
 /** Shows a revision, and keeps what the clerk has typed on top of it. */
 function fill (revision) {
-  const typed = base ? inputs().filter(isEdited).map((it) => ({ name: it.dataset.field, text: it.value, type: it.dataset.types === undefined ? undefined : it.dataset.type, isRemoved: isRemoved(it) })) : []
+  const typed = base ? inputs().filter(isEdited).map((it) => ({ name: it.dataset.field, text: it.value, type: it.dataset.types === undefined ? undefined : it.dataset.type, emptiness: emptinessOf(it)?.value, isRemoved: isRemoved(it) })) : []
   for (const name of Object.keys(revision.data)) if (!inputOf(name)) addInput(name)
   for (const input of inputs()) show(input, revision)
-  for (const { name, text, type, isRemoved } of typed) {
+  for (const { name, text, type, emptiness, isRemoved } of typed) {
     inputOf(name).value = text
     if (type) chooseType(inputOf(name), type)
+    if (emptiness && emptinessOf(inputOf(name))) emptinessOf(inputOf(name)).value = emptiness
     const removal = inputOf(name).parentElement.querySelector('.sealing-note input')
     if (removal) removal.checked = isRemoved
   }
@@ -124,7 +139,7 @@ function typedData () {
   for (const input of inputs()) {
     const name = input.dataset.field
     const isEmptied = isEdited(input) && (isRemoved(input) || !input.value.trim())
-    if (isEmptied && input.dataset.nullable && (!isRemoved(input) || input.dataset.nullable === 'required')) data.set(name, null)
+    if (isEmptied && isNullIfEmpty(input)) data.set(name, null)
     else if (isEmptied) data.delete(name)
     else if (isEdited(input) || 'stale' in input.dataset) data.set(name, readField(input))
     else if (isClosed(base, name)) throw new Error(`${visible(name)} is sealed: open it with a reader file, type a new value, or remove it.`)
@@ -155,7 +170,7 @@ async function showConflict () {
     const input = inputOf(name)
     const isOwn = Boolean(input && isEdited(input))
     const own = input?.selectedOptions?.[0]?.text ?? input?.value
-    return Object.assign(row('td', [name, cell(former, name), cell(last, name), isOwn ? own || (input.dataset.nullable ? 'null' : '(removed)') : '']), { className: isOwn ? 'both' : '' })
+    return Object.assign(row('td', [name, cell(former, name), cell(last, name), isOwn ? own || (isNullIfEmpty(input) ? 'null' : '(removed)') : '']), { className: isOwn ? 'both' : '' })
   })
   fill(last)
   at('conflict').replaceChildren(

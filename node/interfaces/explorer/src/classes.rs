@@ -138,7 +138,7 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiE
     let number = filters::parsed(&parameters, "version", "a whole number")?;
     let height = resolve_height(api, parameters.height("as_of")?).await?;
     let table = Table::of(name.clone(), &parameters)?;
-    let table = reader::read(api, height, move |reader| table.with_comparison(reader)).await?;
+    let table = reader::read(api, height, move |reader| table.checked(reader)).await?;
     match parameters.text("format") {
         None => {
             let is_refused = table.refusal.is_some();

@@ -17,6 +17,7 @@ use crate::{
     sealed::is_envelope,
 };
 
+mod bounds;
 mod decimals;
 mod download;
 mod form;
@@ -56,8 +57,10 @@ pub(super) struct Table {
     asked: Option<Asked>,
     /// How that comparison was read.
     reading: Option<String>,
-    /// Why it was not read. Then the table has no rows.
+    /// Why it or the condition is refused. Then the table has no rows.
     pub(super) refusal: Option<String>,
+    /// Why the condition may select other rows than it is meant to.
+    doubts: Vec<String>,
     /// A path, with a minus before it for the descending order. By default the newest row is first.
     sort: Option<String>,
     after: Option<PageToken>,
@@ -93,13 +96,31 @@ impl Table {
             asked,
             reading: None,
             refusal: None,
+            doubts: Vec::new(),
             sort: given("sort").map(str::to_owned),
             after: filters::mark(parameters)?,
         })
     }
 
+    /// Completes the condition, and checks it against the types of its fields.
+    pub(super) fn checked(self, reader: &Reader) -> Result<Self, ApiError> {
+        let given = self.condition.clone();
+        let mut table = self.with_comparison(reader)?;
+        if table.refusal.is_some() || table.condition.is_none() {
+            return Ok(table);
+        }
+        let Some(filter) = table.selection(reader, ROWS)?.filter else { return Ok(table) };
+        for mismatch in bounds::mismatches(reader, &table.class, &filter)? {
+            if mismatch.is_certain {
+                return Ok(Self { condition: given, refusal: Some(mismatch.words), ..table });
+            }
+            table.doubts.push(mismatch.words);
+        }
+        Ok(table)
+    }
+
     /// Adds the comparison of the form to the condition that the form was shown with.
-    pub(super) fn with_comparison(mut self, reader: &Reader) -> Result<Self, ApiError> {
+    fn with_comparison(mut self, reader: &Reader) -> Result<Self, ApiError> {
         let Some(asked) = &self.asked else { return Ok(self) };
         let reading = match asked.read(reader, &self.class, self.declared(reader)?.0) {
             Ok(reading) => reading,
@@ -142,6 +163,7 @@ impl Table {
         Ok(html! {
             (self.form(&columns))
             @if let Some(reading) = &self.reading { p #reading role="status" { "Read as: " bdi { (reading) } } }
+            @for doubt in &self.doubts { p.warning role="alert" { "These rows may be wrong: " bdi { (doubt) } } }
             p.pages.tools {
                 @if let Some(count) = reader.count(selection) { b { (layout::count(count, one, many)) } }
                 @if self.condition.is_some() { a href={ "/explorer/classes/" (self.class) } { "Remove the filters" } }
@@ -198,6 +220,7 @@ impl Table {
     fn form(&self, columns: &[Column]) -> Markup {
         // A refused comparison stays in the form, to be corrected.
         let refused = self.asked.as_ref().filter(|_| self.refusal.is_some());
+        let is_condition_refused = self.refusal.is_some() && refused.is_none();
         let operators =
             conditions::OPERATORS.into_iter().chain([conditions::EMPTY, conditions::FILLED]);
         html! {
@@ -217,7 +240,8 @@ impl Table {
                     }
                 }
                 label.wide.extra[self.condition.is_none() && !columns.is_empty()] {
-                    "Condition" input name="filter" value=[&self.condition] placeholder="asset.price < 300" spellcheck="false";
+                    "Condition" input name="filter" value=[&self.condition] placeholder="asset.price < 300" spellcheck="false"
+                        aria-invalid=[is_condition_refused.then_some("true")] aria-describedby=[is_condition_refused.then_some("refusal")];
                 }
                 @if let Some(decimals) = self.decimals.parameter() { input type="hidden" name="decimals" value=(decimals); }
                 @if let Some(sort) = &self.sort { input type="hidden" name="sort" value=(sort); }

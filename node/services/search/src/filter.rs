@@ -34,6 +34,7 @@
 //! A text has at most [`FILTER_BYTES_MAX`] bytes, [`COMPARISONS_MAX`] comparisons and
 //! [`NESTING_MAX`] levels of `not` and `(`.
 
+mod bounds;
 mod comparison;
 mod parser;
 mod path;

@@ -22,7 +22,8 @@ const BYTE_ORDER_MARK: &str = "\u{feff}";
 /// All rows of a table, with all their fields.
 pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiError> {
     if let Some(refusal) = &table.refusal {
-        return Err(ApiError::Value { name: "value", wanted: refusal.clone() });
+        let name = if table.asked.is_some() { "value" } else { "filter" };
+        return Err(ApiError::Value { name, wanted: refusal.clone() });
     }
     let too_much = || {
         ApiError::TooMuch(format!(

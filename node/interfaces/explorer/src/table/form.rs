@@ -23,7 +23,7 @@ const EXCEPTIONS_MAX: usize = 12;
 const ZONES_APART_MS: u64 = 26 * 3_600_000;
 
 /// A refusal repeats no more of a value.
-const TYPED_CHARS_MAX: usize = 60;
+pub(super) const TYPED_CHARS_MAX: usize = 60;
 
 /// The fields of the form.
 pub(super) struct Asked {
@@ -113,7 +113,7 @@ impl Comparison<'_> {
         let found = self.declared.or_else(|| FieldType::of_values(self.cells.iter().copied()));
         let reading = match found.unwrap_or(FieldType::Text) {
             // The validators do not check the format of a date.
-            FieldType::Date | FieldType::Time if self.has_only_other_spellings() => {
+            FieldType::Date | FieldType::Time if has_only_other_spellings(&self.cells) => {
                 return self.among_texts();
             }
             FieldType::Text | FieldType::Decimal | FieldType::TimeOfDay if operator == "^=" => {
@@ -227,7 +227,7 @@ impl Comparison<'_> {
             _ => format!("the whole month {start}"),
         };
         // Their characters would place them anywhere among the dates.
-        let others = if self.is_order() { self.other_spellings() } else { Vec::new() };
+        let others = if self.is_order() { other_spellings(&self.cells) } else { Vec::new() };
         let exceptions = Vec::from_iter(others.iter().map(|text| (*text, false)));
         let Some(filter) =
             with_exceptions(conditions::span(path, operator, start), path, exceptions)
@@ -238,17 +238,6 @@ impl Comparison<'_> {
         let remark = others.first().and_then(|text| data::one_line(text, TYPED_CHARS_MAX));
         let remark = remark.map(|text| format!(". Cells such as “{text}” are left out"));
         Ok(self.reading(filter, &(value + &remark.unwrap_or_default())))
-    }
-
-    /// The cells that begin with a digit, and are not dates of ISO 8601.
-    fn other_spellings(&self) -> Vec<&str> {
-        let others =
-            self.cells.iter().filter(|cell| !is_date(cell)).filter_map(|cell| cell.as_str());
-        others.filter(|text| text.starts_with(|c: char| c.is_ascii_digit())).collect()
-    }
-
-    fn has_only_other_spellings(&self) -> bool {
-        !self.other_spellings().is_empty() && !self.cells.iter().any(|cell| is_date(cell))
     }
 
     /// The search orders times as texts. So the time is spelled as the cells near it are, and the filter names each of
@@ -309,6 +298,16 @@ impl Comparison<'_> {
     fn refused(&self, why: &str) -> Failure {
         self.asked.refusal(&Unreadable(data::visible(why)))
     }
+}
+
+/// The cells that begin with a digit, and are not dates of ISO 8601.
+fn other_spellings<'v>(cells: &[&'v Value<'v>]) -> Vec<&'v str> {
+    let others = cells.iter().copied().filter(|cell| !is_date(cell)).filter_map(Value::as_str);
+    others.filter(|text| text.starts_with(|c: char| c.is_ascii_digit())).collect()
+}
+
+pub(super) fn has_only_other_spellings<'v>(cells: &[&'v Value<'v>]) -> bool {
+    !other_spellings(cells).is_empty() && !cells.iter().any(|cell| is_date(cell))
 }
 
 fn is_date(cell: &Value<'_>) -> bool {
