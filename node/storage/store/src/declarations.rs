@@ -23,6 +23,7 @@ use crate::{
 ///
 /// # Errors
 /// Those of reading the store; [`StoreError::Foreign`] if it has no snapshots, through which its state is read here.
+/// [`crate::snapshot_not_ready`] means that the store is sorting its rows, and the call should be repeated later.
 pub fn blocks_with_declarations(
     store: &dyn Store,
     heights: &RangeInclusive<Height>,

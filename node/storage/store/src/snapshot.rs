@@ -120,20 +120,30 @@ pub fn snapshot_parts(
     store: &dyn Snapshots,
     height: Height,
 ) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
-    read_ranges(store, height, (0..=u8::MAX).rev().map(IdRange::of_partition).collect())
+    read_chunks((0..=u8::MAX).rev().map(IdRange::of_partition).collect(), move |range| {
+        store.wait_for_chunk(height, range);
+        store.chunk(height, range)
+    })
 }
 
-/// Reads the parts of some ranges, which are a stack: the last one is read first. A range whose chunk would be too
-/// large is halved.
+/// Reads the parts of some ranges, which are a stack: the last one is read first. It does not wait for a sort, so it may
+/// fail with [`snapshot_not_ready`].
 pub(crate) fn read_ranges(
     store: &dyn Snapshots,
     height: Height,
+    ranges: Vec<IdRange>,
+) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
+    read_chunks(ranges, move |range| store.chunk(height, range))
+}
+
+/// Reads a stack of ranges. A range whose chunk would be too large is halved.
+fn read_chunks(
     mut ranges: Vec<IdRange>,
+    read_chunk: impl Fn(IdRange) -> Result<Option<Vec<u8>>, StoreError>,
 ) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
     let next = move || {
         let range = ranges.pop()?;
-        store.wait_for_chunk(height, range);
-        Some(match (store.chunk(height, range), range.halves()) {
+        Some(match (read_chunk(range), range.halves()) {
             (Ok(Some(chunk)), _) => range.parts(chunk.into()).map(Ok).collect(),
             (Ok(None), Some([lower, upper])) => {
                 ranges.extend([upper, lower]);

@@ -49,7 +49,6 @@ use tokio::{
 };
 
 pub(crate) use self::download::discard_when_overtaken;
-use self::sources::STEP_TIMEOUT;
 use super::{
     Node, OpenedEpoch,
     mesh::{MeshOpener, Peers},
@@ -244,30 +243,16 @@ impl SnapshotFetch<'_> {
         block_in_place(|| read_history(&self.node.config, &self.node.genesis, &*self.node.store))
     }
 
-    async fn fetch_snapshot(&self, validators: &mut KnownValidators) -> Result<Height, JoinError> {
-        let mut point = self.wait_for_block(validators).await?;
-        let unfinished = block_in_place(|| self.node.store.snapshots()?.unfinished());
-        if let Some(unfinished) = unfinished {
-            match self.resume(validators, unfinished).await {
-                Err(JoinError::Transient(why) | JoinError::Abandoned(why)) => {
-                    tracing::warn!(target: LOG_TARGET, why, "cannot continue an unfinished snapshot: begins anew");
-                }
-                ended => return ended,
-            }
-            point = self.wait_for_block(validators).await?;
-        }
-        self.download(validators, point).await
-    }
-
     /// Repeats [`Self::choose_block`] for a while.
     async fn wait_for_block(
         &self,
         validators: &mut KnownValidators,
+        timeout: Duration,
     ) -> Result<SnapshotPoint, JoinError> {
         let stopwatch = Stopwatch::start();
         loop {
             match self.choose_block(validators).await {
-                Err(JoinError::Transient(_)) if stopwatch.elapsed() < STEP_TIMEOUT => {
+                Err(JoinError::Transient(_)) if stopwatch.elapsed() < timeout => {
                     sleep(RETRY_AFTER).await
                 }
                 chosen => return chosen,

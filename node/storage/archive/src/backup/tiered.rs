@@ -159,8 +159,12 @@ impl TieredStore {
             if height > self.store.tip().height {
                 return Ok(false);
             }
-            if unindexed != Some(height) && self.pass_gap(height)? {
-                continue;
+            if unindexed != Some(height) {
+                match self.pass_gap(height) {
+                    Ok(true) => continue,
+                    Ok(false) => {}
+                    Err(error) => return gap::pause_if_not_ready(error).map(|()| true),
+                }
             }
             let block = match self.store.block_to_follow(height) {
                 Err(StoreError::Pruned { .. }) => {

@@ -45,6 +45,15 @@ impl Index {
         position: &Cell<CheckedTo>,
         pace: &Pace<'_>,
     ) -> Result<(), StoreError> {
+        self.check_files_while(position, &|bytes| pace.has_read(bytes))
+    }
+
+    /// Like [`Self::check_files`]. `continues_after` gets the size of each read, and may end the check.
+    pub(super) fn check_files_while(
+        &self,
+        position: &Cell<CheckedTo>,
+        continues_after: &dyn Fn(u64) -> bool,
+    ) -> Result<(), StoreError> {
         let (manifest, mut runs) = {
             let saved = self.saved.lock();
             // An index that was replaced has no files to check.
@@ -64,7 +73,7 @@ impl Index {
         // Records the position after a read of so many bytes, and returns whether to continue.
         let has_read = |reached: CheckedTo, bytes| {
             position.set(reached);
-            should_continue.set(pace.has_read(bytes));
+            should_continue.set(continues_after(bytes));
             should_continue.get()
         };
         let start = position.get();

@@ -26,9 +26,13 @@ use super::{
 use crate::{
     IdRange, StoreError,
     chunk::{self, COMMITTED_BYTES, CommitStatus, PastRows, SPENT_BYTES, steps},
+    together::read_together,
 };
 
-/// It is called before a row is read. Its error ends the chunk.
+/// So many rows of a chunk are read from the index together.
+const ROWS_TOGETHER: usize = 128;
+
+/// It is called before rows are read. Its error ends the chunk.
 type BeforeRead<'a> = &'a dyn Fn() -> Result<(), StoreError>;
 
 impl Index {
@@ -118,26 +122,20 @@ impl Index {
         first_row: u64,
         before_read: BeforeRead<'_>,
     ) -> Result<(), StoreError> {
-        let mut entries = self.entries_of_ids(family, &chunk.ids);
-        while !chunk.is_too_large()
-            && let Some(entry) = entries.next().transpose()?
-        {
-            if entry.place().height > chunk.height || entry.row < first_row {
-                continue;
+        let height = chunk.height;
+        let is_needed = |entry: &Entry| entry.place().height <= height && entry.row >= first_row;
+        let entries = self.entries_of_ids(family, &chunk.ids);
+        let mut entries = entries.filter(|entry| entry.as_ref().map_or(true, is_needed));
+        let read =
+            |entry: &Entry| self.with_lookup(|lookup| lookup.row(family, entry.key, entry.row));
+        while !chunk.is_too_large() {
+            let batch = entries.by_ref().take(ROWS_TOGETHER).collect::<Result<Vec<_>, _>>()?;
+            if batch.is_empty() {
+                break;
             }
             before_read()?;
-            match (family, self.with_lookup(|lookup| lookup.row(family, entry.key, entry.row))?) {
-                (Family::Transactions, Row::Transaction(row)) if chunk.ids.contains(&row.id) => {
-                    chunk.add_transaction(entry.place(), &row);
-                }
-                (Family::Spenders, row) => {
-                    let ids = &chunk.ids;
-                    chunk
-                        .spent
-                        .extend(row.spenders().filter(|(at, _)| ids.contains(&at.transaction)));
-                }
-                // A key is only the beginning of an id, so this transaction may be outside the range.
-                _ => {}
+            for (entry, row) in batch.iter().zip(read_together(&batch, read)) {
+                chunk.add_row(family, entry, &row?);
             }
         }
         Ok(())
@@ -187,6 +185,20 @@ impl ChunkRows {
             committed: BTreeMap::new(),
             steps: BTreeMap::new(),
             step_bytes: 0,
+        }
+    }
+
+    fn add_row(&mut self, family: Family, entry: &Entry, row: &Row) {
+        match (family, row) {
+            (Family::Transactions, Row::Transaction(row)) if self.ids.contains(&row.id) => {
+                self.add_transaction(entry.place(), row);
+            }
+            (Family::Spenders, row) => {
+                self.spent
+                    .extend(row.spenders().filter(|(at, _)| self.ids.contains(&at.transaction)));
+            }
+            // A key is only the beginning of an id, so this transaction may be outside the range.
+            _ => {}
         }
     }
 

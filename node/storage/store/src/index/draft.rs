@@ -7,7 +7,7 @@
 
 use std::mem;
 
-use cairn_base::{files::check_room, pace::Pace};
+use cairn_base::files::check_room;
 use cairn_ledger::{
     block::Block,
     cores::Cores,
@@ -45,7 +45,7 @@ impl DraftIndex {
     ///
     /// # Errors
     /// [`StoreError::Foreign`], also for an error of the disk: to the caller of [`crate::Snapshots::install`] it means
-    /// that the store is as before. The draft is removed, unless the parts have only ended early.
+    /// that the store is as before. The draft is removed, unless the parts have only ended early, or the process ends.
     pub(super) fn from_snapshot(
         directory: &IndexDirectory,
         limits: Limits,
@@ -53,13 +53,20 @@ impl DraftIndex {
         state_root: Hash,
         tree: &BlockTree,
         parts: &mut dyn Iterator<Item = SnapshotPart>,
+        is_running: &dyn Fn() -> bool,
     ) -> Result<(Self, StateHash), StoreError> {
         let mut parts = parts.peekable();
-        let begun = match parts.next_if_eq(&SnapshotPart::Kept) {
-            Some(_) => Self::resume(directory, limits, last),
-            None => Self::begin(directory, limits, last, tree),
+        let is_resumed = parts.next_if_eq(&SnapshotPart::Kept).is_some();
+        let begun = if is_resumed {
+            Self::resume(directory, limits, last, is_running)
+        } else {
+            Self::begin(directory, limits, last, tree)
         };
         let built = begun.and_then(|(mut draft, mut reader)| {
+            // The check of its files may have ended early.
+            if is_resumed && !is_running() {
+                return Ok(None);
+            }
             draft.add_parts(last.header.height, &mut reader, &mut parts)?;
             if !reader.is_complete() {
                 return draft.index.flush().map(|_| None);
@@ -104,11 +111,13 @@ impl DraftIndex {
         Ok((draft, ChunkReader::default()))
     }
 
-    /// Opens the draft of an unfinished snapshot. The saved hash says nothing of later damage, so all files are checked.
+    /// Opens the draft of an unfinished snapshot. The saved hash says nothing of later damage, so all files are checked,
+    /// as long as the process is running.
     fn resume(
         directory: &IndexDirectory,
         limits: Limits,
         last: &Block,
+        is_running: &dyn Fn() -> bool,
     ) -> Result<(Self, ChunkReader), StoreError> {
         let index = Index::read(&directory.draft())?;
         let progress = index.progress(Progress::clone);
@@ -116,7 +125,7 @@ impl DraftIndex {
         let (true, Some(state), Some(last_id)) = (is_same, progress.state, index.last_id()?) else {
             return Err(refused("the store has no part of it"));
         };
-        index.check_files(&Default::default(), &Pace::at_once())?;
+        index.check_files_while(&Default::default(), &|_| is_running())?;
         Ok((Self { index, limits, state }, ChunkReader::after(last_id)))
     }
 

@@ -316,7 +316,16 @@ impl Indexer {
         if last.header.height <= self.height() {
             return Err(refused(format!("block {} is here already", last.header.height)));
         }
-        DraftIndex::from_snapshot(&self.directory, self.limits, last, state_root, tree, parts)
+        let is_running = || self.check_running().is_ok();
+        DraftIndex::from_snapshot(
+            &self.directory,
+            self.limits,
+            last,
+            state_root,
+            tree,
+            parts,
+            &is_running,
+        )
     }
 
     /// See [`crate::Snapshots::unfinished`].
@@ -454,15 +463,18 @@ impl Indexer {
     /// Lets commits fail instead of waiting for the index.
     pub(crate) fn interrupt(&self) {
         self.work.update(|work| work.is_interrupted = true);
+        self.sorter.cancel();
     }
 
     /// Lets the thread flush and end.
     pub(crate) fn stop(&self) {
         self.work.update(|work| work.is_stopping = true);
+        self.sorter.cancel();
     }
 
     /// Lets the thread end at once.
     pub(crate) fn abandon(&self) {
         self.work.update(|work| work.is_abandoned = true);
+        self.sorter.cancel();
     }
 }

@@ -5,7 +5,7 @@
 //! registry. From then on a header does, but only of the whole snapshot, which one liar could spoil.
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     collections::{BTreeMap, VecDeque},
     time::Duration,
 };
@@ -29,7 +29,7 @@ pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause before a chunk is requested again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// How long a chunk is awaited while validators sort their rows for it, and the pause between requests then.
+/// How long a whole join waits for validators that sort their rows, and the pause between requests then.
 const PREPARING_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 const PREPARING_PAUSE: Duration = Duration::from_secs(2);
 
@@ -74,18 +74,42 @@ pub(super) enum Unconfirmed {
     Preparing,
 }
 
+/// The time that a join has waited for validators that say that they sort their rows. Nothing proves their word.
+#[derive(Default)]
+pub(super) struct PreparingTime {
+    spent: Cell<Duration>,
+    /// Chunks are awaited at the same time, which counts once.
+    counted_to: Cell<Option<Instant>>,
+}
+
+impl PreparingTime {
+    /// Counts the time since an instant. Returns whether the join may wait longer.
+    fn spend_since(&self, since: Instant) -> bool {
+        let now = Instant::now();
+        let since = self.counted_to.replace(Some(now)).map_or(since, |counted| counted.max(since));
+        self.spent.set(self.spent.get() + (now - since));
+        self.spent.get() < PREPARING_TIMEOUT
+    }
+}
+
 /// The validators that have the snapshot after a block.
 pub(super) struct Sources<'a> {
     peers: &'a dyn BlockSource,
     set: &'a ValidatorSet,
     height: Height,
+    preparing: &'a PreparingTime,
     /// How often each validator has failed or disagreed. Those with the fewest are asked first.
     faults: RefCell<BTreeMap<Peer, u32>>,
 }
 
 impl<'a> Sources<'a> {
-    pub(super) fn new(peers: &'a dyn BlockSource, set: &'a ValidatorSet, height: Height) -> Self {
-        Self { peers, set, height, faults: RefCell::default() }
+    pub(super) fn new(
+        peers: &'a dyn BlockSource,
+        set: &'a ValidatorSet,
+        height: Height,
+        preparing: &'a PreparingTime,
+    ) -> Self {
+        Self { peers, set, height, preparing, faults: RefCell::default() }
     }
 
     /// Fetches some ranges from the front of a queue, and removes the parts that are next in order. Memory does not
@@ -125,8 +149,7 @@ impl<'a> Sources<'a> {
 
     /// Asks as few validators as suffice; after a failure, all. `turn` spreads the work.
     async fn fetch_chunk(&self, range: IdRange, turn: usize) -> Result<Bytes, ChunkError> {
-        let started = Instant::now();
-        let mut last_sign_of_work = started;
+        let mut last_sign_of_work = Instant::now();
         let mut attempt = 0;
         loop {
             let mut peers = self.rank_peers(turn);
@@ -150,11 +173,10 @@ impl<'a> Sources<'a> {
                 }
             };
             let is_preparing = matches!(why, Unconfirmed::Preparing);
-            if is_preparing {
+            if is_preparing && self.preparing.spend_since(last_sign_of_work) {
                 last_sign_of_work = Instant::now();
             }
-            if last_sign_of_work.elapsed() >= STEP_TIMEOUT || started.elapsed() >= PREPARING_TIMEOUT
-            {
+            if last_sign_of_work.elapsed() >= STEP_TIMEOUT {
                 return Err(ChunkError::Unconfirmed(why));
             }
             // The first attempt has left out validators that may be ready.
@@ -202,7 +224,8 @@ impl<'a> Sources<'a> {
                 *self.faults.borrow_mut().entry(*peer).or_default() += 1;
             }
         }
-        // The wait must be able to end with a confirmed chunk, so one validator alone cannot cause it.
+        // The wait must be able to end with a confirmed chunk. A liar counts as willing too, so it can cause a wait
+        // while too few others answer. `PreparingTime` bounds the sum of those waits.
         let willing =
             peers.iter().zip(&hashes).filter(|(_, hash)| hash.is_ok() || is_not_ready(hash));
         let are_preparing = hashes.iter().any(is_not_ready)
@@ -230,7 +253,7 @@ mod tests {
     use super::*;
 
     /// One letter for each peer: `c` is correct, `l` lies, `s` is silent, `-` is not connected, `p` prepares for an
-    /// hour from the instant on, and `n` never ends that.
+    /// hour from the instant on, `n` never ends that, and `h` prepares for five hours more for each partition.
     struct Letters(&'static str, AtomicUsize, Instant);
 
     #[async_trait::async_trait]
@@ -247,6 +270,9 @@ mod tests {
                 b's' => Err(AskError::Silent(to)),
                 b'p' if self.2.elapsed() < Duration::from_secs(3600) => not_ready(),
                 b'n' => not_ready(),
+                b'h' if self.2.elapsed().as_secs() < 5 * 3600 * u64::from(range.partition()) => {
+                    not_ready()
+                }
                 b'l' => Ok(Bytes::from("forged")),
                 _ if range == IdRange::of_partition(0) => Ok(Bytes::new()),
                 _ => Ok(format!("{range:?}").into()),
@@ -274,6 +300,17 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn all_chunks_share_one_time_for_preparing() {
+        let federation = FederationTip::founded(&Federation::new(4).genesis);
+        let peers = Letters("hc--", AtomicUsize::new(0), Instant::now());
+        let preparing = PreparingTime::default();
+        let sources = Sources::new(&peers, federation.set(), Height(1), &preparing);
+        let mut queue = ChunkQueue::from(vec![QueuedRange::unfetched(IdRange::of_partition(1)); 4]);
+        sources.advance(&mut queue).await.expect("four waits at the same time count once");
+        assert!(sources.partition(2).await.unwrap_err().to_string().contains("preparing"));
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_chunk_counts_when_more_than_a_third_of_the_power_has_the_same() {
         #[rustfmt::skip]
         let table = [
@@ -293,7 +330,8 @@ mod tests {
         for (validators, letters, expected, why) in table {
             let federation = FederationTip::founded(&Federation::new(validators).genesis);
             let peers = Letters(letters, AtomicUsize::new(0), Instant::now());
-            let sources = Sources::new(&peers, federation.set(), Height(1));
+            let preparing = PreparingTime::default();
+            let sources = Sources::new(&peers, federation.set(), Height(1), &preparing);
             let requests_max = match expected {
                 Ok(requests) => requests,
                 Err(text) => {

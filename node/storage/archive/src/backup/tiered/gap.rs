@@ -3,12 +3,16 @@
 //! No block is served while an erasure may be unknown, and the backup's word for that does not count. But each
 //! erasure is a declaration, and the node's own state says which blocks have committed one.
 
-use std::{collections::BTreeSet, ops::RangeInclusive};
+use std::{collections::BTreeSet, ops::RangeInclusive, time::Duration};
 
+use cairn_base::pace::pause;
 use cairn_ledger::{ids::Height, recovery::is_recovery};
-use cairn_store::{Store, StoreError, blocks_with_declarations};
+use cairn_store::{Store, StoreError, blocks_with_declarations, snapshot_not_ready};
 
 use super::TieredStore;
+
+/// The pause after a round in which the store was sorting its rows. Callers begin the next round at once.
+const NOT_READY_PAUSE: Duration = Duration::from_millis(100);
 
 impl TieredStore {
     /// Returns false unless the block has just been found damaged, and is in no known gap.
@@ -38,6 +42,15 @@ impl TieredStore {
         self.erasures.pass(height, block, is_recovery);
         Ok(true)
     }
+}
+
+/// Returns the error, unless it only says that the state cannot be searched yet.
+pub(super) fn pause_if_not_ready(error: StoreError) -> Result<(), StoreError> {
+    if error.to_string() != snapshot_not_ready().to_string() {
+        return Err(error);
+    }
+    pause(NOT_READY_PAUSE, || true);
+    Ok(())
 }
 
 /// Dropped blocks of one file, of which the first cannot be read.

@@ -344,6 +344,30 @@ fn an_installation_continues_after_a_kill_at_any_part() {
 }
 
 #[test]
+fn an_interrupted_store_ends_the_check_of_an_unfinished_snapshot_and_keeps_it() {
+    let source = Source::new(Federation::newest(4));
+    let scratch = Scratch::in_memory();
+    let store = source.open(&scratch);
+    assert!(source.install(&store, source.parts().into_iter().take(256)).is_err());
+    let unfinished = store.unfinished();
+    // A check that went on would find this damage, and remove the draft.
+    let rows = &scratch.0.join("index-partial/rows");
+    let intact = fs::read(rows).unwrap();
+    let rest = source.rest(&store);
+    let mut damaged = intact.clone();
+    damaged[intact.len() / 3] ^= 1;
+    fs::write(rows, damaged).unwrap();
+    store.interrupt();
+    assert!(source.install(&store, rest.iter().cloned()).is_err());
+    drop(store);
+    fs::write(rows, intact).unwrap();
+    let store = source.open(&scratch);
+    assert_eq!(store.unfinished(), unfinished);
+    source.install(&store, rest.into_iter()).unwrap();
+    source.check(store);
+}
+
+#[test]
 fn an_unfinished_snapshot_that_is_forged_damaged_or_of_another_block_is_dropped() {
     let source = Source::new(Federation::newest(4));
     let right = source.parts();

@@ -1,10 +1,12 @@
 //! Decides when the [rows are sorted](super::sorted_rows) for chunks, and how long they are kept.
 //!
 //! The first request for a chunk of a large index begins a pass, on a thread of its own. With little room on the disk, a
-//! pass covers a *window* of the partitions. A *sweep* is a series of passes whose windows ascend. The sorter rests
-//! between two sweeps, so whatever peers ask, it works for at most a third of the time.
+//! pass covers a *window* of the partitions. The windows follow a cycle through the requested partitions, so no peer can
+//! keep another from its turn. A *sweep* is a series of passes whose windows ascend. The sorter rests between two
+//! sweeps, so whatever peers ask, it works for at most a third of the time.
 
 use std::{
+    collections::BTreeMap,
     ops::RangeInclusive,
     sync::{Arc, atomic::Ordering::Relaxed},
     thread::{self, JoinHandle},
@@ -24,7 +26,7 @@ use crate::{
     threads::{Monitor, lower_priority},
 };
 
-/// The rest after a sweep is so many times as long as its passes.
+/// The rest after a sweep is so many times as long as its passes, and likewise after a chunk that ran out of time.
 const REST_FACTOR: u32 = 2;
 /// The least rest after a pass that has failed.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
@@ -53,6 +55,10 @@ pub(in crate::index) struct SortLimits {
     /// Until the rows are sorted, a chunk may read them at random for so long. Two such answers in turn must fit into
     /// the timeout of a request.
     pub(in crate::index) unsorted_time: Duration,
+    /// A partition counts as wanted, and sorted rows as in use, for so long after a request.
+    pub(in crate::index) request_time: Duration,
+    /// Sorted rows that are in use are not replaced before they are so old.
+    pub(in crate::index) hold_time: Duration,
     /// Sorted rows are removed after so long without a request.
     pub(in crate::index) idle_time: Duration,
 }
@@ -67,6 +73,8 @@ impl From<Limits> for SortLimits {
             files_together: 64,
             disk_bytes: u64::MAX,
             unsorted_time: Duration::from_secs(8),
+            request_time: Duration::from_secs(60),
+            hold_time: Duration::from_secs(1800),
             idle_time: Duration::from_secs(600),
         }
     }
@@ -104,8 +112,10 @@ struct State {
     /// The time since `sorted` was made or used.
     idle: Option<Stopwatch>,
     is_sorting: bool,
-    /// A chunk has run out of time since the last pass. Further attempts would only slow the next one.
-    is_index_slow: bool,
+    /// The time since a chunk ran out of time. Constant attempts would only slow the pass.
+    timed_out: Option<Stopwatch>,
+    /// The partitions that wait for a pass, with the time since their last request.
+    wanted: BTreeMap<u8, Stopwatch>,
     last_pass: Option<LastPass>,
     /// The thread of the latest pass.
     thread: Option<JoinHandle<()>>,
@@ -174,10 +184,20 @@ impl Sorter {
         is_pending
     }
 
+    /// Ends a pass, and begins no other. Chunks then come from the index.
+    pub(in crate::index) fn cancel(&self) {
+        self.state.update(|_| self.scratch.is_cancelled.store(true, Relaxed));
+    }
+
     fn check_time(&self, started: &Stopwatch) -> Result<(), StoreError> {
+        let limit = self.scratch.limits.unsorted_time;
+        let rest = limit.saturating_mul(REST_FACTOR);
         let mut state = self.state.lock();
-        state.is_index_slow |= started.elapsed() >= self.scratch.limits.unsorted_time;
-        if state.is_index_slow {
+        if state.timed_out.as_ref().is_some_and(|since| since.elapsed() < rest) {
+            return Err(snapshot_not_ready());
+        }
+        if started.elapsed() >= limit {
+            state.timed_out = Some(Stopwatch::start());
             return Err(snapshot_not_ready());
         }
         Ok(())
@@ -192,8 +212,8 @@ impl Sorter {
         let partition = range.partition();
         let scratch_bytes = SortedRows::scratch_bytes(index);
         let mut state = self.state.lock();
-        if state.is_sorting {
-            return Source::Pending;
+        if self.scratch.is_cancelled.load(Relaxed) {
+            return Source::Index;
         }
         let usable = state
             .sorted
@@ -203,9 +223,19 @@ impl Sorter {
             sorted.heights.contains(&height)
                 || row_bytes.saturating_sub(sorted.end) <= sorted.end / GROWTH_DIVISOR
         });
-        let window = if is_recent { None } else { self.window(&state, scratch_bytes, partition) };
-        if let Some(window) = &window
-            && let Some(sweep_time) = state.sweep_time_before(partition)
+        let limits = &self.scratch.limits;
+        state.wanted.retain(|_, requested| requested.elapsed() < limits.request_time);
+        if !is_recent {
+            state.wanted.insert(partition, Stopwatch::start());
+        }
+        if state.is_sorting {
+            return Source::Pending;
+        }
+        let next = state.next_wanted().filter(|_| !is_recent);
+        let window = next.and_then(|next| self.window(&state, scratch_bytes, next));
+        if let (Some(next), Some(window)) = (next, &window)
+            && !state.is_held(index, limits)
+            && let Some(sweep_time) = state.sweep_time_before(next)
         {
             return self.begin_pass(&mut state, index, window.clone(), sweep_time);
         }
@@ -264,9 +294,8 @@ impl Sorter {
 
 impl Drop for Sorter {
     fn drop(&mut self) {
-        self.scratch.is_cancelled.store(true, Relaxed);
+        self.cancel();
         let thread = self.state.lock().thread.take();
-        self.state.wake();
         if let Some(thread) = thread {
             // A panic of the thread was already printed.
             let _ = thread.join();
@@ -275,6 +304,20 @@ impl Drop for Sorter {
 }
 
 impl State {
+    /// The first wanted partition after the last window, or else the first of all.
+    fn next_wanted(&self) -> Option<u8> {
+        let last = self.last_pass.as_ref().and_then(|last| last.last_partition);
+        let later = self.wanted.keys().find(|partition| Some(**partition) > last);
+        later.or_else(|| self.wanted.keys().next()).copied()
+    }
+
+    /// Whether the sorted rows are in use, and too new to be replaced.
+    fn is_held(&self, index: &Index, limits: &SortLimits) -> bool {
+        self.sorted.as_ref().is_some_and(|sorted| sorted.salt == index.salt)
+            && self.idle.as_ref().is_some_and(|idle| idle.elapsed() < limits.request_time)
+            && self.last_pass.as_ref().is_some_and(|last| last.ended.elapsed() < limits.hold_time)
+    }
+
     /// The time that the sweep has taken before a pass for this partition; `None` if no such pass may begin yet.
     fn sweep_time_before(&self, partition: u8) -> Option<Duration> {
         match &self.last_pass {
@@ -307,12 +350,12 @@ impl Pass {
         tracing::info!(target: "cairn_node::store::index", percent, "sorts the rows for a snapshot");
         let started = Stopwatch::start();
         let last_partition = Some(*window.end());
-        let sorted = SortedRows::sort(&index, window, &self.scratch).map(Arc::new);
+        let sorted = SortedRows::sort(&index, window.clone(), &self.scratch).map(Arc::new);
         drop(index);
         let sweep_time = sweep_time + started.elapsed();
         self.state.update(|state| {
             state.is_sorting = false;
-            state.is_index_slow = false;
+            state.wanted.retain(|partition, _| !window.contains(partition));
             state.idle = Some(Stopwatch::start());
             state.last_pass =
                 Some(LastPass { ended: Stopwatch::start(), sweep_time, last_partition });
@@ -362,6 +405,14 @@ impl Sorter {
     pub(in crate::index) fn join(&self) {
         let thread = self.state.lock().thread.take();
         thread.unwrap().join().unwrap();
+    }
+
+    /// Waits until no pass runs.
+    pub(in crate::index) fn wait_for_pass(&self) {
+        let mut state = self.state.lock();
+        while state.is_sorting {
+            self.state.wait_for(&mut state, PAUSE);
+        }
     }
 
     /// Makes the passes so far count as this long.

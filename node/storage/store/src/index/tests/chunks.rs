@@ -18,6 +18,8 @@ const LIMITS: SortLimits = SortLimits {
     files_together: 64,
     disk_bytes: u64::MAX,
     unsorted_time: Duration::ZERO,
+    request_time: Duration::MAX,
+    hold_time: Duration::ZERO,
     idle_time: Duration::MAX,
 };
 const CHUNK_BYTES: usize = 4 << 10;
@@ -64,6 +66,13 @@ impl Served {
             chunk
         });
         row_reads
+    }
+
+    /// Asks for a partition once. Returns the window after the pass, if that has begun one.
+    fn window_after_request(&self, partition: u8) -> std::ops::RangeInclusive<u8> {
+        let _ = self.sorter.chunk(&self.index, Height(10), IdRange::of_partition(partition), 600);
+        self.sorter.wait_for_pass();
+        self.window().unwrap()
     }
 
     fn window(&self) -> Option<std::ops::RangeInclusive<u8>> {
@@ -188,6 +197,42 @@ fn with_little_room_windows_ascend_and_with_none_the_index_serves() {
         assert!(served.compare(10, 600) > 0);
         assert_eq!(served.sorter.reads(), (0, 0));
     }
+}
+
+#[test]
+fn a_window_in_use_is_kept_whatever_another_peer_asks() {
+    let limits = SortLimits { disk_bytes: 40_000, hold_time: Duration::MAX, ..TINY };
+    let served = Served::new(0, 10, 30, limits);
+    let first = served.window_after_request(0);
+    assert_eq!(served.window_after_request(u8::MAX), first);
+
+    let served = Served::new(0, 10, 30, SortLimits { request_time: Duration::ZERO, ..limits });
+    served.window_after_request(0);
+    assert!(served.window_after_request(u8::MAX).contains(&u8::MAX), "nobody uses the first");
+}
+
+#[test]
+fn each_wanted_partition_has_its_turn_whoever_asks_first() {
+    let served = Served::new(0, 10, 30, SortLimits { disk_bytes: 40_000, ..TINY });
+    let last = served.window_after_request(u8::MAX);
+    served.sorter.set_sweep_time(Duration::from_secs(3600));
+    for partition in [120, 0] {
+        assert_eq!(served.window_after_request(partition), last);
+    }
+    served.sorter.set_sweep_time(Duration::ZERO);
+    for turn in [0, 120, 240] {
+        assert!(served.window_after_request(240).contains(&turn), "{turn}");
+    }
+}
+
+#[test]
+fn a_cancelled_sorter_ends_its_thread_and_the_index_serves() {
+    let served = Served::new(0, 10, 30, TINY);
+    served.window_after_request(0);
+    served.sorter.cancel();
+    assert!(served.compare(10, 600) > 0);
+    served.sorter.join();
+    assert_eq!(served.window(), None);
 }
 
 #[test]
