@@ -65,6 +65,9 @@ pub(super) fn plan(
         let has_id = row.filled().any(is_id);
         row.is_exported = has_id;
     }
+    let rows = table.grid.rows.iter().filter(|row| has_assets && !options.keeps(row.number));
+    let exported =
+        rows.filter_map(|row| Some((row.number, row.cell(0).shown().parse().ok()?))).collect();
     if has_assets {
         doubts.extend(state_doubt(&table, options));
         restore_fields(&mut table)?;
@@ -74,7 +77,7 @@ pub(super) fn plan(
             notes.push("its amounts are left out, unless you add --amount-column _first_issue");
         }
     }
-    let mut plan = Plan::of_table(table, options, doubts)?;
+    let mut plan = Plan { exported, ..Plan::of_table(table, options, doubts)? };
     if let Some(header) = &mut plan.header {
         header.extend(notes.into_iter().flat_map(|note| ["; ", note]));
     }

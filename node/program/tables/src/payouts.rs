@@ -26,6 +26,8 @@ const LISTED_MAX: usize = 5;
 pub struct Payout {
     /// The columns with currencies or assets.
     pub units: Vec<UnitColumn>,
+    /// The columns of a batch that may have been its references, each with its name and its filled cells.
+    pub identifiers: Vec<(String, Vec<(u64, String)>)>,
     /// How many rows `--only` leaves out.
     pub unchosen: usize,
     /// The rows of a batch that any flag leaves out.
@@ -66,6 +68,7 @@ pub(super) fn survey(
     let fields: BTreeMap<usize, &str> =
         fields.filter_map(|(name, path)| Some((find(name)?, path))).collect();
     let mut units = Vec::new();
+    let mut identifiers = Vec::new();
     for at in 0..table.names.len() {
         let is_skipped =
             options.hidden == Some(Hidden::Skip) && table.grid.hidden_columns.contains(&at);
@@ -93,7 +96,14 @@ pub(super) fn survey(
             let names_currencies = of_amounts != Some(at) && units::names_currencies(heading);
             units.push(UnitColumn { name, names_assets, names_currencies, is_chosen, values });
         } else if !is_chosen {
-            doubts.extend(conditions::doubt(&name, heading, &Vec::from_iter(numbers.zip(values))));
+            let cells = Vec::from_iter(numbers.zip(values));
+            doubts.extend(conditions::doubt(&name, heading, &cells));
+            let filled = cells.iter().filter(|(_, value)| !value.is_empty());
+            let distinct = BTreeSet::from_iter(filled.clone().map(|(_, value)| value));
+            if options.batch.is_some() && 2 * distinct.len() > filled.clone().count() {
+                identifiers
+                    .push((name, filled.map(|(row, value)| (*row, (*value).to_owned())).collect()));
+            }
         }
     }
     let mut payout = Payout { unchosen: count - table.grid.rows.len(), ..Payout::default() };
@@ -111,7 +121,7 @@ pub(super) fn survey(
         payout.left_out = left_out.iter().map(describe).collect();
         payout.money = table.grid.rows.iter().map(|row| (row.number, money(row))).collect();
     }
-    Ok(Payout { units, ..payout })
+    Ok(Payout { units, identifiers, ..payout })
 }
 
 /// One text for `100 €` and `100.00 EUR`.

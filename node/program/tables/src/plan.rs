@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt, path::Path};
 
 use cairn_ledger::{
+    ids::TransactionId,
     json::Strictness,
     refusal::Refusal,
     signature::SigningKey,
@@ -36,6 +37,8 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// What payments need beyond their rows.
     pub payout: Payout,
+    /// For the rows of an export that `--keep` does not name, the asset that each shows.
+    pub exported: BTreeMap<u64, TransactionId>,
 }
 
 /// The asset of a row.
@@ -223,7 +226,7 @@ impl Plan {
         }
         let sheet = table.grid.sheet.map(|name| format!(" of sheet {name:?}")).unwrap_or_default();
         let header = |head| format!("row {head}{sheet} names the columns: {names}");
-        Ok(Self { header: table.head.map(header), columns, assets, warnings: Vec::new(), payout })
+        Ok(Self { header: table.head.map(header), columns, assets, payout, ..Self::default() })
     }
 }
 

@@ -4,6 +4,7 @@
 //! its other spellings.
 
 mod dates;
+mod encodings;
 mod numbers;
 
 use std::collections::BTreeSet;
@@ -11,6 +12,7 @@ use std::collections::BTreeSet;
 use cairn_ledger::class::{Comparison, UniqueField};
 use unicode_normalization::UnicodeNormalization;
 
+pub use self::encodings::{has_lost_characters, recoded_keys};
 use self::numbers::{is_digits, lost_digits};
 use super::{
     cells::Cell,
@@ -66,6 +68,7 @@ pub fn rewritten_keys(key: &str, year: i16) -> BTreeSet<String> {
     let bare = marked.or_else(|| key.strip_prefix('\'')).unwrap_or(key);
     let mut texts = vec![bare.to_owned()];
     texts.extend(numbers::spellings(bare));
+    texts.extend(percentages(bare));
     texts.extend(dates::spellings(bare, year));
     texts.extend(booleans(bare).into_iter().flat_map(|words| words.split(' ')).map(str::to_owned));
     let mut keys: BTreeSet<String> = texts.iter().map(|text| self::key(text)).collect();
@@ -119,6 +122,20 @@ pub(super) fn is_date(text: &str) -> bool {
     !is_digits(text) && dates::is_date(&text.to_uppercase())
 }
 
+/// The other spellings of a number that a cell can show as a percentage: `5%`, `5.00%` and `0.05`.
+fn percentages(text: &str) -> Vec<String> {
+    let text = text.replace(',', ".");
+    let percent = match text.strip_suffix('%') {
+        Some(percent) => percent.trim_end().parse::<f64>(),
+        None if text.starts_with("0.") => format!("{text}e2").parse(),
+        None => return Vec::new(),
+    };
+    let Ok(percent) = percent else { return Vec::new() };
+    let share = format!("{percent}e-2").parse().unwrap_or(0.0_f64);
+    let texts = [share.to_string(), format!("{percent}%"), format!("{percent:.2}%")];
+    texts.into_iter().flat_map(|text| [text.replace('.', ","), text]).collect()
+}
+
 /// All words for the boolean that a text is.
 fn booleans(text: &str) -> Option<&'static str> {
     BOOLEANS.into_iter().find(|words| words.split(' ').any(|word| word == text))
@@ -163,6 +180,7 @@ mod tests {
             ("1234567",          "1,234,567|1.234.567|+1234567|'1234567"),
             ("12E3",             "12000"),
             ("1234567890123456", "1234567890123450|1234567890123460"),
+            ("5%",               "0.05|0,05|5.00%"),
             ("true",             "WAHR"),
         ];
         for (one, others) in rewritten {

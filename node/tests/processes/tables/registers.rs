@@ -64,6 +64,13 @@ fn a_repetition_never_undoes_an_act_of_the_authority(market: &Market) {
     act("withdraw --from a", text(&market.run(import), "id"));
     assert!(market.says(import).contains("row 2: the authority has withdrawn"));
     assert!(market.list("record list").is_empty());
+
+    let note = id_of(&create("note", "W8"));
+    let export =
+        format!("_id,_state,_revision,_time,_written_by,_first_issue,vin\n{note},,1,,,1,W9\n");
+    market.write("notes.csv", &export);
+    market.refuses("asset import notes.csv --class note", "names an asset of this class");
+    market.run("asset import notes.csv --class note --keep 2");
 }
 
 fn a_list_agrees_with_its_count(market: &Market) {

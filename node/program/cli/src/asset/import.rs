@@ -142,7 +142,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         class: class.as_ref(),
         terms: &terms,
         client,
-        asks_for_ids: *new,
+        asks_for_ids: *new || !plan.exported.is_empty(),
     };
     let rows = checked_rows(&plan, &survey, arguments)?;
     check_unchanged(&rows, is_of_records, arguments, context)?;
@@ -218,6 +218,7 @@ fn checked_rows<'p>(
     if survey.class.is_some() || seals || arguments.new || arguments.table.owner_column.is_some() {
         survey.run(&mut rows, &mut faults)?;
     }
+    survey.check_exported(&rows, &plan.exported, &mut faults)?;
     faults.check(&arguments.file)?;
     if let Some((class, client)) = survey.class.filter(|it| it.register.records).zip(survey.client)
     {

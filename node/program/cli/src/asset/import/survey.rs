@@ -1,8 +1,10 @@
 //! Checks each row, and finds what the ledger has for it, before anything is written.
 
+use std::collections::BTreeMap;
+
 use cairn_base::{clock, exit::Failure};
 use cairn_client::{
-    Repeatable,
+    Error, Repeatable,
     api::{Report, TransactionStatus, erasures::Erased},
     seal::{Sealed, in_clear},
 };
@@ -93,6 +95,31 @@ impl Survey<'_> {
                 named_rows(&expired),
                 harmless(field)
             );
+        }
+        Ok(())
+    }
+
+    /// Adds a fault for each row of an export that would become a second asset beside the one that it shows. A unique
+    /// field prevents that by itself.
+    pub(super) fn check_exported(
+        &self,
+        rows: &[Surveyed<'_>],
+        exported: &BTreeMap<u64, TransactionId>,
+        faults: &mut Faults,
+    ) -> Result<(), Failure> {
+        let class = self.class.filter(|class| class.rules.unique.is_empty());
+        let Some((class, client)) = class.zip(self.client) else { return Ok(()) };
+        for (draft, _) in rows.iter().filter(|(_, existing)| existing.is_none()) {
+            let Some(id) = exported.get(&draft.asset.row) else { continue };
+            let origin = match client.library().origin_or_state(id, &[]) {
+                Err(Error::NotFound(_)) => continue,
+                origin => origin.map_err(failure)?,
+            };
+            if origin.class.is_some_and(|own| own.name == class.rules.name) {
+                let why = "`_id` names an asset of this class, and the row would make a second one; \
+                           --keep ROWS does that";
+                faults.add(draft.asset.row, why.to_owned());
+            }
         }
         Ok(())
     }

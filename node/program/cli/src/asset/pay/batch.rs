@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use cairn_base::exit::Failure;
 use cairn_client::{TransactionId, ledger::condition::Fingerprint};
-use cairn_tables::{Payout, named_rows, references};
+use cairn_tables::{Payout, named_rows, quoted, references};
 
 use super::{
     review::{Committed, Ledger, Request, unconfirmed},
@@ -67,11 +67,8 @@ pub(super) fn mark_paid(
 ) -> Result<(), Failure> {
     let progress = Progress::items("checking", payments.len() as u64).alone();
     let mut groups = BTreeMap::<String, Vec<&mut Payment>>::new();
-    for payment in payments {
-        // No reference has such a key, because those are in capitals.
-        let recipient = hex::encode(payment.recipient.fingerprint().sha256);
-        let stem = format!("batch {} {recipient}", references::folded_key(&payment.reference));
-        groups.entry(stem).or_default().push(payment);
+    for payment in payments.iter_mut() {
+        groups.entry(stem(payment)).or_default().push(payment);
     }
     let group =
         |(stem, payments)| Group { payments, stem, used: vec![Vec::new(); ledger.shards()] };
@@ -94,6 +91,45 @@ pub(super) fn mark_paid(
         done += group.payments.len() as u64;
         progress.at(done);
     }
+    check_references(payments, payout, request, ledger, faults)
+}
+
+/// The key of the first payment to a row's recipient in a batch that is named like its reference.
+pub(super) fn first_key(payment: &Payment) -> String {
+    key(&stem(payment), 0)
+}
+
+/// Adds a fault for each due row that was paid with one of its other cells as the reference.
+fn check_references(
+    payments: &[Payment],
+    payout: &Payout,
+    request: &Request<'_>,
+    ledger: &impl Ledger,
+    faults: &mut Faults,
+) -> Result<(), Failure> {
+    let due =
+        payments.iter().filter(|row| row.status == Status::Due && !request.calls_new(row.row));
+    let due: HashMap<u64, &Payment> = due.map(|payment| (payment.row, payment)).collect();
+    for (name, cells) in &payout.identifiers {
+        let rows =
+            cells.iter().filter_map(|(row, text)| Some((*due.get(row)?, references::key(text))));
+        let rows: Vec<(&Payment, String)> = rows.collect();
+        let keys = Vec::from_iter(rows.iter().map(|(_, key)| key.as_str()));
+        for shard in 0..ledger.shards() {
+            for ((payment, key), committed) in rows.iter().zip(ledger.find(shard, &keys)?) {
+                let Some(committed) = committed else { continue };
+                let recipient = payment.recipient.fingerprint();
+                if ledger.paid_by(committed, key)?.is_none_or(|paid| paid.recipient == recipient) {
+                    let why = format!(
+                        "the value in column {name:?} is a paid reference: --reference-column {} in place of \
+                         --batch pays each once; if the row is a further payment, --new ROWS pays it",
+                        quoted(name)
+                    );
+                    faults.add(payment.row, why);
+                }
+            }
+        }
+    }
     Ok(())
 }
 
@@ -114,6 +150,12 @@ fn look_up(groups: &mut [Group<'_>], shard: usize, ledger: &impl Ledger) -> Resu
         });
     }
     Ok(())
+}
+
+/// No reference has such a key, because those are in capitals.
+fn stem(payment: &Payment) -> String {
+    let recipient = hex::encode(payment.recipient.fingerprint().sha256);
+    format!("batch {} {recipient}", references::folded_key(&payment.reference))
 }
 
 fn key(stem: &str, number: usize) -> String {

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, HashMap};
 use cairn_base::exit::Failure;
 use cairn_client::Difference;
 use cairn_tables::references::{
-    are_of_one_series, folded_key, has_lost_digits, other_keys, rewritten_keys, typographic_keys,
+    are_of_one_series, folded_key, has_lost_characters, has_lost_digits, other_keys, recoded_keys,
+    rewritten_keys, typographic_keys,
 };
 
 use super::{
+    batch,
     review::{Ledger, Request, Review},
     rows::{Payment, Status, conflict},
 };
@@ -81,8 +83,15 @@ fn mark_by_keys(
         let payment = &mut *payments[at];
         let Some(committed) = committed.filter(|_| payment.status == Status::Due) else { continue };
         payment.key = key;
+        let of_row = |failure: Failure| Failure {
+            message: format!(
+                "row {}, whose reference is paid: {failure}; --skip leaves out rows",
+                payment.row
+            ),
+            ..failure
+        };
         let difference = match shard == payment.asset.home {
-            true => ledger.compare(payment)?.difference(committed)?,
+            true => ledger.compare(payment).map_err(of_row)?.difference(committed)?,
             false => Some(Difference::Asset),
         };
         if let Some(difference) = difference {
@@ -110,14 +119,15 @@ fn check_spellings(
             continue;
         }
         let folded = folded_key(&payment.reference);
-        if has_lost_digits(&folded) {
-            let why = "a spreadsheet may have shortened the reference, and it may be paid already: take the original file";
+        if has_lost_digits(&folded) || has_lost_characters(&folded) {
+            let why = "a spreadsheet may have shortened or damaged the reference, and it may be paid already: take the original file";
             found.insert(payment.row, why.to_owned());
             continue;
         }
-        let typographic = typographic_keys(&folded).into_iter().map(|key| (key, true));
+        let same = typographic_keys(&folded).into_iter().chain(recoded_keys(&payment.reference));
+        let same = same.chain([batch::first_key(payment)]).map(|key| (key, true));
         let rewritten = rewritten_keys(&folded, request.year).into_iter();
-        for (key, is_same) in typographic.chain(rewritten.map(|key| (key, false))) {
+        for (key, is_same) in same.chain(rewritten.map(|key| (key, false))) {
             match by_key.get(key.as_str()) {
                 None => spellings.push(Spelling { payment, key, is_same }),
                 Some(other) => found.extend(twin(payment, other)),

@@ -379,6 +379,10 @@ fn a_reference_that_only_looks_new_stops_the_command() {
             ("recipient,amount,reference|@B,1,INV-77",             "", changed),
             ("recipient,amount,reference|@B,1,INV-77",             "--asset jpy", changed),
             ("recipient,amount,reference|@B,1,INV–77",             "--asset jpy", Err("the reference was paid")),
+            ("recipient,amount,reference|@B,1,Müller|@B,1,Łódź|@B,1,RenÃ©", "", Ok("100 100 100")),
+            ("recipient,amount,reference|@B,1,MÃ¼ller",            "", changed),
+            ("recipient,amount,reference|@B,1,René",               "", changed),
+            ("recipient,amount,reference|@B,1,?ód?",               "", Err("or damaged")),
             ("recipient,amount,reference|@B,1,INV-78",             "", Ok("100")),
             ("recipient,amount,reference|@B,1,INV–78",             "", Err("paid already")),
             ("recipient,amount,reference|@B,1,A-1|@C,1,A–1",       "", Err("row 3: the reference is that of row 2")),
@@ -423,6 +427,12 @@ fn a_batch_pays_each_row_once() {
             (json,  "--batch jan --skip 1",   Err("row 2…an equal one")),
             (twice, "--batch jan",            Ok("100…an earlier row")),
             (twice, "--batch jan --skip 2-3", Ok("")),
+        ],
+        &[
+            ("recipient,amount,Invoice|@B,1,I-7",     "--reference-column Invoice", Ok("100")),
+            ("recipient,amount,Invoice|@B,1,I-7",     "--batch wages", Err("row 2…is a paid reference")),
+            ("recipient,amount,Invoice|@B,1,I-8",     "--batch wages", Ok("100")),
+            ("recipient,amount,reference|@B,1,wages", "",              Err("a changed form of")),
         ],
     ]);
 }
