@@ -185,6 +185,7 @@ fn read_snapshot(ledger: &Ledger, time: Duration) -> anyhow::Result<()> {
                 bytes += chunk.len();
                 ledger.evict();
             }
+            SnapshotPart::Kept => unreachable!("only a joining node has kept parts"),
             SnapshotPart::EndOfPartition => {
                 partitions += 1;
                 if start.elapsed() > time {
