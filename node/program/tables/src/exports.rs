@@ -5,6 +5,8 @@
 
 mod intact;
 
+use std::collections::BTreeMap;
+
 use cairn_accounts::csv::{
     STATEMENT_HEAD,
     assets::{EXACT, HEAD, SEALED, is_nested},
@@ -50,8 +52,12 @@ pub(super) fn plan(
     let has_assets = begins_with(&table.names, &HEAD);
     let is_export = has_assets || begins_with(&table.names, &STATEMENT_HEAD);
     // A reference stays as it is written, or its row would be paid again.
-    if options.is_payout() || !(is_export || has_guards(&table)) {
+    if options.is_payout() {
         return Plan::of_table(table, options, doubts);
+    }
+    let exported = exported_assets(&table, options);
+    if !is_export && !has_guards(&table) {
+        return Ok(Plan { exported, ..Plan::of_table(table, options, doubts)? });
     }
     let unchanged = (!table.is_intact).then(|| table.clone());
     let apostrophes = options.apostrophes.or(is_export.then_some(Apostrophes::Remove));
@@ -65,9 +71,6 @@ pub(super) fn plan(
         let has_id = row.filled().any(is_id);
         row.is_exported = has_id;
     }
-    let rows = table.grid.rows.iter().filter(|row| has_assets && !options.keeps(row.number));
-    let exported =
-        rows.filter_map(|row| Some((row.number, row.cell(0).shown().parse().ok()?))).collect();
     if has_assets {
         doubts.extend(state_doubt(&table, options));
         restore_fields(&mut table)?;
@@ -85,6 +88,13 @@ pub(super) fn plan(
         add_earlier_assets(&mut plan.assets, table, options);
     }
     Ok(plan)
+}
+
+/// The asset that each row names in `_id`, also if the export's other columns were removed.
+fn exported_assets(table: &Table, options: &Options) -> BTreeMap<u64, TransactionId> {
+    let column = table.names.iter().position(|name| name == HEAD[0]);
+    let rows = table.grid.rows.iter().filter(|row| !options.keeps(row.number));
+    rows.filter_map(|row| Some((row.number, row.cell(column?).shown().parse().ok()?))).collect()
 }
 
 fn begins_with(names: &[String], head: &[&str]) -> bool {

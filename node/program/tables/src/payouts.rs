@@ -6,12 +6,14 @@ mod units;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::units::Content;
 pub use self::units::{Unit, UnitColumn};
 use super::{
     cells::{Cell, Origin, Row},
     columns::{REFERENCE_FIELD, name_for_flags, position},
     currencies,
     json::Json,
+    names::{lists, words},
     numbers::{Decimal, rare_number},
     options::{Hidden, Options, named_rows, quoted},
     sheet::{Grid, Table},
@@ -20,6 +22,11 @@ use super::{
 
 /// The most values of a column that a message lists.
 const LISTED_MAX: usize = 5;
+
+/// A heading of these words, beside [`NUMBER_NAMES`], is that of references.
+const REFERENCE_NAMES: &str = "reference ref referenz référence referencia invoice inv rechnung rechnungsnummer \
+    rechnungsnr beleg belegnummer belegnr facture factura fattura fatura factuur factuurnummer";
+const NUMBER_NAMES: &str = "no nr num number nummer numéro número numero n id de payment";
 
 /// What the caller has to compare with the ledger.
 #[derive(Default)]
@@ -68,6 +75,7 @@ pub(super) fn survey(
     let fields: BTreeMap<usize, &str> =
         fields.filter_map(|(name, path)| Some((find(name)?, path))).collect();
     let mut units = Vec::new();
+    let mut remarks = Vec::new();
     let mut identifiers = Vec::new();
     for at in 0..table.names.len() {
         let is_skipped =
@@ -82,22 +90,33 @@ pub(super) fn survey(
         let numbers = table.grid.rows.iter().map(|row| row.number);
         let is_chosen = chosen.contains(&at);
         let is_unused_reference = options.batch.is_some()
-            && find(REFERENCE_FIELD) == Some(at)
-            && !fields.contains_key(&at)
-            && values.iter().any(|value| !value.is_empty());
+            && match find(REFERENCE_FIELD) == Some(at) {
+                true => !fields.contains_key(&at) && values.iter().any(|value| !value.is_empty()),
+                false => has_references(heading, &values),
+            };
         if is_unused_reference {
             doubts.push(format!(
-                "column {name:?}: --batch does not see what was paid under these references: omit --batch, or {}",
+                "column {name:?}: --batch does not see what was paid under these references: omit --batch and give \
+                 --reference-column {}, or {}",
+                quoted(&name),
                 ignoring(&name)
             ));
         } else if [asset, of_amounts].contains(&Some(at)) || units::has_units(heading, &values) {
             let values = numbers.zip(values.into_iter().map(str::to_owned)).collect();
             let names_assets = asset == Some(at);
-            let names_currencies = of_amounts != Some(at) && units::names_currencies(heading);
-            units.push(UnitColumn { name, names_assets, names_currencies, is_chosen, values });
+            let content =
+                if of_amounts == Some(at) { Content::Units } else { units::content(heading) };
+            units.push(UnitColumn { name, names_assets, content, is_chosen, values });
         } else if !is_chosen {
             let cells = Vec::from_iter(numbers.zip(values));
             doubts.extend(conditions::doubt(&name, heading, &cells));
+            let unit =
+                |(row, text): &(u64, &str)| (*row, units::unit_in_remark(text).unwrap_or_default());
+            let values = Vec::from_iter(cells.iter().map(unit));
+            if values.iter().any(|(_, unit)| !unit.is_empty()) {
+                let (name, content) = (name.clone(), Content::Remarks);
+                remarks.push(UnitColumn { name, names_assets: false, content, is_chosen, values });
+            }
             let filled = cells.iter().filter(|(_, value)| !value.is_empty());
             let distinct = BTreeSet::from_iter(filled.clone().map(|(_, value)| value));
             if options.batch.is_some() && 2 * distinct.len() > filled.clone().count() {
@@ -121,7 +140,18 @@ pub(super) fn survey(
         payout.left_out = left_out.iter().map(describe).collect();
         payout.money = table.grid.rows.iter().map(|row| (row.number, money(row))).collect();
     }
+    units.extend(remarks);
     Ok(Payout { units, identifiers, ..payout })
+}
+
+/// Whether a column is named like references, and has another value in each row.
+fn has_references(heading: &str, values: &[&str]) -> bool {
+    let words = words(heading);
+    words.iter().any(|word| lists(REFERENCE_NAMES, word))
+        && words.iter().all(|word| lists(REFERENCE_NAMES, word) || lists(NUMBER_NAMES, word))
+        && values.first().is_some_and(|value| !value.is_empty())
+        && BTreeSet::from_iter(values.iter().filter(|value| !value.is_empty())).len()
+            == values.len()
 }
 
 /// One text for `100 €` and `100.00 EUR`.

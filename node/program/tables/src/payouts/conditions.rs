@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::{choosing, ignoring, listed};
-use crate::names::{lists, words};
+use crate::{
+    days::names::month,
+    names::{lists, words},
+};
 
 // In the lists of values, `_` stands for a blank.
 
@@ -47,6 +50,11 @@ const STOPPING_REMARKS: [&str; 8] = [
     "bereits_bezahlt",
     "ne_pas_payer",
 ];
+/// After a status, these say when, how or why. Other words may name what is paid for, as in `paid leave`.
+const CIRCUMSTANCES: &str = "by on in at as via with due because after until since see last today yesterday earlier \
+    already twice cash am im von vom durch wegen bis bar le par el por il dal em op door";
+/// These statuses also name what is paid for, as in `Draft 2 of the logo`.
+const ALSO_NOUNS: &str = "draft pago";
 const DUE_VALUES: &str = "due open unpaid not_paid outstanding overdue approved ready new active ok payable to_pay \
     authorised authorized confirmed offen fällig unbezahlt freigegeben genehmigt à_payer ouvert approuvé validé \
     aprobado da_pagare do_zapłaty approvato aprovado goedgekeurd";
@@ -171,7 +179,22 @@ fn is_stopping_remark(text: &str) -> bool {
     let mut clauses = text.split(" - ").flat_map(|part| part.split(['–', ':', ',', ';', '(', '!']));
     let whole = format!("_{}", folded(text));
     clauses.next().is_some_and(|first| lists(STOPPING_VALUES, &folded(first)))
+        || begins_with_status(text)
         || STOPPING_REMARKS.iter().any(|remark| whole.contains(&format!("_{remark}")))
+}
+
+/// Whether a text is a status with its circumstances, as `Paid 12 Jan` and `Cancelled by customer` are.
+fn begins_with_status(text: &str) -> bool {
+    let parts = Vec::from_iter(text.split_whitespace().take(3));
+    (1..parts.len()).any(|at| {
+        let status = folded(&parts[..at].join(" "));
+        let next = folded(parts[at]);
+        lists(STOPPING_VALUES, &status)
+            && !lists(ALSO_NOUNS, &status)
+            && (parts[at].starts_with(char::is_numeric)
+                || lists(CIRCUMSTANCES, &next)
+                || month(&next).is_some())
+    })
 }
 
 /// The words of a value in lower case, or all of a value without words.

@@ -289,6 +289,18 @@ fn a_column_that_may_change_a_row_stops_the_command_and_others_do_not() {
         ("variable symbol", "4711",   "4712",      "",                            Ok("100 200")),
         ("paid to",       "Bob",      "Carol",     "",                            Ok("100 200")),
         ("note",          "paid leave", "refund",  "",                            Ok("100 200")),
+        ("note",          "",         "Cancelled by customer", "",                not_due),
+        ("note",          "",         "Paid 12 Jan", "",                          not_due),
+        ("note",          "Draft 2 of the logo", "Returned goods", "",            Ok("100 200")),
+        ("note",          "rent",     "amount in USD", "",                        Err("\"USD\" in row 3…as they are in eur")),
+        ("note",          "amount in EUR", "course in USD trading", "",           Ok("100 200")),
+        ("Unit",          "Sales",    "Support",   "",                            Ok("100 200…which is paid in eur")),
+        ("Unit",          "hours",    "days",      "",                            Ok("100 200…which is paid in eur")),
+        ("Unit",          "gold",     "hours",     "",                            several),
+        ("Unit",          "SOL",      "ADA",       "",                            several),
+        ("Initials",      "JMD",      "JMD",       "",                            Ok("100 200")),
+        ("Desk",          "JMD",      "KLS",       "",                            Ok("100 200")),
+        ("x",             "USD",      "SOL",       "",                            several),
     ];
     let file = |name, one, other| {
         format!("recipient,amount,reference,{name}|@B,1,A-1,{one}|@C,2,A-2,{other}")
@@ -313,6 +325,11 @@ fn a_currency_is_also_found_in_amounts_headings_and_json() {
         ("Currency: JPY|recipient,amount,reference|@B,1,A-1|@C,2,A-2",        "", Err("as they are in eur")),
         ("All amounts in USD|recipient,amount,reference|@B,1,A-1|@C,2,A-2",   "", Err("as they are in eur")),
         ("Wages in thousands|recipient,amount,reference|@B,1,A-1|@C,2,A-2",   "", Err("as they are in eur")),
+        ("Currency: Swiss francs|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Err("as they are in eur")),
+        ("Amounts in US dollars|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Err("as they are in eur")),
+        ("Amounts in Fiji dollars|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Err("as they are in eur")),
+        ("Amounts in Japanese yen|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "--asset jpy", Ok("1 2")),
+        ("Wages in Sterling Heights|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Ok("100 200")),
         ("ALL WAGES OF BOB (€)|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Ok("100 200")),
         ("recipient,amount,reference|@B,$1,A-1",        "--number amount",              Err("as they are in eur")),
         ("recipient,amount (JPY),reference|@B,1,A-1",   "--amount-column amount~(JPY)", Err("as they are in eur")),
@@ -382,6 +399,7 @@ fn a_reference_that_only_looks_new_stops_the_command() {
             ("recipient,amount,reference|@B,1,Müller|@B,1,Łódź|@B,1,RenÃ©", "", Ok("100 100 100")),
             ("recipient,amount,reference|@B,1,MÃ¼ller",            "", changed),
             ("recipient,amount,reference|@B,1,René",               "", changed),
+            ("recipient,amount,reference|@B,1,M√ºller",            "", changed),
             ("recipient,amount,reference|@B,1,?ód?",               "", Err("or damaged")),
             ("recipient,amount,reference|@B,1,INV-78",             "", Ok("100")),
             ("recipient,amount,reference|@B,1,INV–78",             "", Err("paid already")),
@@ -430,8 +448,11 @@ fn a_batch_pays_each_row_once() {
         ],
         &[
             ("recipient,amount,Invoice|@B,1,I-7",     "--reference-column Invoice", Ok("100")),
-            ("recipient,amount,Invoice|@B,1,I-7",     "--batch wages", Err("row 2…is a paid reference")),
-            ("recipient,amount,Invoice|@B,1,I-8",     "--batch wages", Ok("100")),
+            ("recipient,amount,Invoice|@B,1,I-8",     "--batch wages", Err("omit --batch…--reference-column 'Invoice'")),
+            ("recipient,amount,Invoice|@B,1,I-8",     "--batch x --field Invoice=", Ok("100")),
+            ("recipient,amount,Invoice|@B,1,I-9|@C,1,I-9", "--batch y", Ok("100 100")),
+            ("recipient,amount,Job|@B,1,I-7",         "--batch wages", Err("row 2…is a paid reference")),
+            ("recipient,amount,Job|@B,1,I-8",         "--batch wages", Ok("100")),
             ("recipient,amount,reference|@B,1,wages", "",              Err("a changed form of")),
         ],
     ]);
@@ -446,11 +467,18 @@ fn a_reference_is_paid_under_the_key_that_earlier_releases_look_up() {
 
 #[test]
 fn a_payment_that_only_the_lookup_knows_stops_the_command() {
-    let file = format!("recipient,amount,invoice\n{},1,A-1", key(0));
-    for flags in ["--asset eur --reference-column invoice", "--asset eur --batch jan"] {
+    let file = format!("recipient,amount,job\n{},1,A-1", key(0));
+    for flags in ["--asset eur --reference-column job", "--asset eur --batch jan"] {
         let mut ledger = Memory::default();
         ledger.pay(&file, flags).unwrap();
         ledger.contradicts_itself = true;
         assert!(ledger.start(&file, flags).is_err_and(|why| why.contains("contradict")), "{flags}");
     }
+}
+
+#[test]
+fn a_trimmed_export_still_names_its_assets() {
+    let file = format!("km,_id,name\n5,{},van\n6,7,bus", TransactionId([1; 32]));
+    let plan = Plan::of(file.into(), &cairn_tables::Options::default()).unwrap();
+    assert_eq!(Vec::from_iter(plan.exported), [(2, TransactionId([1; 32]))]);
 }
