@@ -329,4 +329,19 @@ bugs! {
     ErasureFollowsJumps,
     /// A validator signs although its backup has later blocks.
     SignsBehindItsBackup,
+
+    // In the store in TiKV. Its simulation finds them.
+
+    /// A page of a file is accepted at any offset.
+    PageOfAnyOffset,
+    /// A process adds pages to an extent that another one has begun.
+    ExtentOfOtherProcess,
+    /// Pages that were uploaded earlier leave the volume without a look whether TiKV still has them.
+    EvictedUnchecked,
+    /// The files of a resume point are deleted although a peer has its ticket.
+    ResumePointCollected,
+    /// A process deletes pages after a newer one has taken its keys.
+    OldWriterCollects,
+    /// A new volume resumes from a resume point whose blocks TiKV lacks.
+    ResumePointUnchecked,
 }

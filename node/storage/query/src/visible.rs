@@ -14,7 +14,7 @@ use cairn_ledger::{
 };
 use cairn_store::{
     AssetRange, BlockTree, Located, OwnedOutput, OwnerRange, Rows, Spent, StoreError, StoreReader,
-    TipAndState, UnspentList, UnspentPart, UnspentRange, forward,
+    TipAndState, UnspentList, UnspentPart, UnspentRange, forward, paged::Pager,
 };
 use tokio::sync::watch;
 
@@ -121,6 +121,7 @@ impl StoreReader for VisibleStore {
         fn pruned_to() -> Height;
         fn dropped_to() -> Height;
         fn unavailable_because() -> Option<String>;
+        fn pager() -> Option<Arc<Pager>>;
         fn incomplete_because() -> Option<String>;
         fn snapshot_height() -> Option<Height>;
     }

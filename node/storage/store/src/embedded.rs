@@ -249,7 +249,7 @@ impl Store for Embedded {
     }
 
     fn status(&self) -> StoreStatus {
-        StoreStatus { name: Some("embedded"), change: None }
+        StoreStatus { name: Some("embedded"), ..StoreStatus::default() }
     }
 
     fn interrupt(&self) {

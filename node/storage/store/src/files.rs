@@ -13,11 +13,15 @@ use cairn_base::files::{self, FileKind, RESERVE_BYTES, advise, is_full};
 use cairn_ledger::ids::ChainId;
 use rustix::fs::{FlockOperation, flock};
 
-use super::{BackupBlocks, BlockTree, Findings, Problem, StoreError, block_tree};
+use super::{
+    BackupBlocks, BlockTree, Findings, Problem, StoreError, block_tree, paged::why_unreachable,
+};
 
 /// The format that this version writes. A directory with an earlier one gets it before anything else is written, so
 /// that earlier versions refuse the directory, and do not take its files for damaged.
 const FORMAT: u32 = 4;
+/// The format of a directory with a store in TiKV, whose newest blocks and evicted pages earlier versions would miss.
+const TIKV_FORMAT: u32 = 5;
 
 /// The name of the file with the [`Label`].
 const LABEL: &str = "store.json";
@@ -38,6 +42,9 @@ pub(super) fn io_error<'a>(
     path: &'a Path,
 ) -> impl Fn(io::Error) -> StoreError + 'a {
     move |source| {
+        if let Some(why) = why_unreachable(&source) {
+            return StoreError::Unreachable(why.to_owned());
+        }
         let path = path.display().to_string();
         let source = advise(source);
         if is_full(&source) {
@@ -252,16 +259,16 @@ impl Directory {
             Err(error) => return Err(io_error("reading", &path)(error)),
         };
         if let Some(format) = text.as_deref().and_then(parse_format)
-            && format > FORMAT
+            && format > TIKV_FORMAT
         {
             let path = path.display().to_string();
-            return Err(StoreError::FormatTooNew { path, found: format, supported: FORMAT });
+            return Err(StoreError::FormatTooNew { path, found: format, supported: TIKV_FORMAT });
         }
         let label = text.as_deref().and_then(|text| serde_json::from_slice::<Label>(text).ok());
         if let Some(label) = &label
             && label.chain == chain
         {
-            return if label.format < FORMAT { self.write_label(chain) } else { Ok(()) };
+            return if label.format == self.format() { Ok(()) } else { self.write_label(chain) };
         }
         // The label does not name this chain. Data of this chain shows that only the label is wrong.
         let has_own_data = is_of_chain(&self.path)?;
@@ -288,8 +295,13 @@ impl Directory {
         Ok(())
     }
 
+    /// The format that its files need. If the system cannot tell, it is the later one.
+    fn format(&self) -> u32 {
+        if crate::tikv::has_layout(&self.path).unwrap_or(true) { TIKV_FORMAT } else { FORMAT }
+    }
+
     fn write_label(&self, chain: ChainId) -> Result<(), StoreError> {
-        let label = serde_json::to_string(&Label { format: FORMAT, chain });
+        let label = serde_json::to_string(&Label { format: self.format(), chain });
         let line = label.expect("a label is JSON") + "\n";
         replace(&self.join(LABEL), |file| file.write_all(line.as_bytes()))
     }
@@ -298,7 +310,7 @@ impl Directory {
     pub(super) fn restore_label(&self, chain: ChainId) -> Result<Option<PathBuf>, StoreError> {
         let path = self.join(LABEL);
         let label = fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok());
-        if label.is_some_and(|label: Label| label.format == FORMAT && label.chain == chain) {
+        if label.is_some_and(|label: Label| label.format == self.format() && label.chain == chain) {
             return Ok(None);
         }
         self.write_label(chain)?;

@@ -17,6 +17,7 @@
 //! | [`draft`], [`conversion`] | build an index from such a snapshot, or from the files of an earlier version |
 //! | [`replay`], [`rebuilding`] | add stored blocks, and those of a backup |
 //! | [`checking`] | compares all files with their checksums |
+//! | [`resume_point`] | lists the files from which an empty volume continues |
 //! | [`directory`] | replaces one index by another on the disk |
 //! | [`indexer`] | keeps the tip and the index of a store together, and has the thread that works behind the commits |
 
@@ -27,7 +28,6 @@ pub(crate) mod conversion;
 mod directory;
 mod draft;
 mod entry;
-mod file;
 mod filter;
 mod indexer;
 mod lists;
@@ -36,6 +36,7 @@ mod manifest;
 mod memtable;
 mod rebuilding;
 mod replay;
+mod resume_point;
 mod row;
 mod run;
 mod summaries;
@@ -55,6 +56,7 @@ use std::{
     },
 };
 
+use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::ids::Height;
 use parking_lot::{Mutex, RwLock};
 
@@ -78,6 +80,7 @@ pub use self::{
 use crate::{
     Findings, Problem, StoreError,
     files::{corrupt, exists, io_error, read_error},
+    paged::{PagedFile, Residence},
 };
 
 /// The name of the file with the rows.
@@ -93,7 +96,7 @@ pub(crate) struct Index {
     /// A random number in checksums and hash tables. A client does not know it, and so cannot choose ids that collide
     /// there.
     salt: u64,
-    rows: File,
+    rows: PagedFile,
     tables: RwLock<Tables>,
     /// The manifest on the disk; `None` once another index has taken the directory. Code that creates files
     /// there holds this lock, and checks for `None`. It is locked before `tables`.
@@ -194,15 +197,20 @@ impl Index {
     fn read(directory: &IndexDirectory) -> Result<Self, StoreError> {
         let manifest = Manifest::read(directory)?;
         let path = directory.path.join(ROWS);
+        let pager = directory.pager.as_ref();
         let rows = File::options().read(true).write(true).open(&path);
+        let rows = rows.and_then(|rows| PagedFile::new(rows, &path, pager, Residence::Evictable));
         let rows = rows.map_err(read_error(&path, 0))?;
-        let length = rows.metadata().map_err(read_error(&path, 0))?.len();
+        let length = rows.length().map_err(read_error(&path, 0))?;
         if length < manifest.row_bytes {
             return Err(corrupt(&path, length, "it is too short"));
         }
+        rows.finish_to(manifest.row_bytes).map_err(io_error("opening", &path))?;
         let salt = manifest.salt;
-        let runs =
-            manifest.runs.iter().map(|info| Run::open(&directory.path, *info, salt).map(Arc::new));
+        let runs = manifest
+            .runs
+            .iter()
+            .map(|info| Run::open(&directory.path, pager, *info, salt).map(Arc::new));
         let tables = Tables {
             runs: runs.collect::<Result<_, _>>()?,
             frozen: None,
@@ -216,7 +224,7 @@ impl Index {
             salt,
             rows,
             tables: RwLock::new(tables),
-            unspent: UnspentLists::open(&directory.path, salt, manifest.progress.height),
+            unspent: UnspentLists::open(directory, salt, manifest.progress.height)?,
             saved: Mutex::new(Some(manifest)),
             is_damaged: AtomicBool::new(false),
             #[cfg(test)]
@@ -243,6 +251,15 @@ impl Index {
             let _ = fs::write(self.directory.damage_note(), b"");
         }
         is_new
+    }
+
+    /// Fails unless the disk has room for a merge of these runs. A run that is evicted while it is written needs none.
+    fn check_room_for_merge(&self, runs: &[Arc<Run>]) -> Result<(), StoreError> {
+        let can_evict = self.directory.pager.as_ref().is_some_and(|pager| pager.can_evict());
+        let room =
+            |run: &Arc<Run>| run.summary_bytes_max() + if can_evict { 0 } else { run.info.bytes };
+        check_room(&self.directory.path, RESERVE_BYTES + runs.iter().map(room).sum::<u64>())
+            .map_err(io_error("merging", &self.directory.path))
     }
 
     /// The size of its rows and runs on the disk. The rows of a flush that has not ended count already.

@@ -10,8 +10,8 @@
 //! | [`retrying`] | in another store, and waits while that one does not answer |
 //! | [`change`] | in one of two stores, while a running node moves from one to the other |
 //!
-//! The first two keep the state in the same kind of index (`index.rs`), on the validator's volume. The blocks are the
-//! source of truth: the index follows from them, and is written behind the commits.
+//! The first two keep the state in the same kind of index (`index.rs`). With TiKV, its files are [`paged`]. The blocks
+//! are the source of truth: the index follows from them, and is written behind the commits.
 //!
 //! # Terms
 //!
@@ -64,6 +64,7 @@ mod lookup;
 pub mod memory;
 mod next_block;
 mod packed_block;
+pub mod paged;
 mod past;
 pub mod pool;
 mod progress_log;
@@ -104,5 +105,5 @@ pub use rows::{Committed, Created, Refused, Rows};
 pub use snapshot::{IdRange, SnapshotPart, UnfinishedSnapshot, snapshot_not_ready, snapshot_parts};
 pub use traits::{
     BlockWithChanges, Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter,
-    TipAndState,
+    TikvStatus, TipAndState,
 };

@@ -18,7 +18,10 @@ use super::{
     OwnerRange, Rows, Snapshots, Spent, Store, StoreError, StoreReader, StoreStatus, StoreWriter,
     TipAndState, UnspentList, UnspentPart, UnspentRange,
 };
-use crate::forward;
+use crate::{
+    forward,
+    paged::{Pager, ResumePoint, Ticket},
+};
 
 /// The interval between attempts.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -90,6 +93,7 @@ impl StoreReader for RetryingStore {
         fn pruned_to() -> Height;
         fn dropped_to() -> Height;
         fn unavailable_because() -> Option<String>;
+        fn pager() -> Option<Arc<Pager>>;
         fn incomplete_because() -> Option<String>;
         fn snapshot_height() -> Option<Height>;
     }
@@ -225,6 +229,7 @@ impl Maintenance for RetryingStore {
         fn index_pruned(block: &Block) -> Result<(), StoreError>;
         fn prune_height_for(bytes: u64) -> Height;
         fn block_bytes() -> u64;
+        fn write_resume_point(resume_point: ResumePoint) -> Result<Ticket, StoreError>;
     }
 }
 

@@ -5,25 +5,28 @@
 //! | [`AuthenticatedKeys`] | the keys in TiKV ([`families`]), each value with a keyed hash whose secret is on the validator's volume |
 //! | [`RemoteBlocks`] | the blocks among them, in pieces; a cache; the damaged blocks |
 //! | [`keyring`] | the key that encrypts each block, on the volume; [`removal`] destroys it to erase or prune |
-//! | [`Committer`] | the tip: one key in TiKV ([`stored_tip`]), and a copy on the volume ([`pinned`]) |
-//! | [`Indexer`] | the tip that reads see, and the [index](crate::index) on the volume; [`indexing`] gives it the blocks |
+//! | [`Committer`] | the commit, mostly to the [`tail`] on the volume |
+//! | [`Mover`] | the tip in TiKV: one key there ([`stored_tip`]), and a copy on the volume ([`pinned`]) |
+//! | [`Indexer`] | the tip that reads see, and the [index](crate::index); [`indexing`] gives it the blocks |
+//! | [`Pager`] | the pages of the index, and of the search index, in TiKV; the resume points for [`resuming`] |
 //! | [`Scrub`] | the thread that compares all keys and the index with the blocks |
 //!
-//! A commit writes the pieces of its blocks and moves the tip: at the same time for one block, and in this order for
-//! several. Then the validator pins that tip, and only then do reads see the blocks. A start compares the two tips, and
-//! so detects a rollback of TiKV ([`tip_selection`]). [`remote`] has the calls to TiKV, and [`fault_injection`] the
+//! A commit appends its block to the tail. A thread then writes the pieces of the tail's blocks to TiKV, in their
+//! [`stripes`], moves the tip there, and pins it. A start compares the two tips, and so detects a rollback of TiKV
+//! ([`tip_selection`]). [`remote`] has the calls to TiKV, and [`fault_injection`] the
 //! faults for the simulation. [`install`] installs a snapshot, and [`backfill`] stores the blocks before it. [`batch`]
 //! reads blocks, and [`sizes`] adds up their bytes.
 //!
 //! A *row* in this module is a key with its value in TiKV, unless it is called a row of the index. The keys of a store
-//! begin with `v-VALIDATOR/VOLUME/`, where `VOLUME` follows from the secret. So a validator that has lost its volume
-//! begins under a new prefix, and the keys of its *earlier volume* stay in TiKV.
+//! begin with `v-VALIDATOR/VOLUME/`, where `VOLUME` follows from the secret. So a validator that has lost its volume,
+//! and cannot resume, begins under a new prefix, and the keys of its *earlier volume* stay in TiKV.
 //!
 //! A thread that holds several locks takes them in this order: [`TikvStore::fetching`], [`Committer::commits`],
-//! [`RemoteBlocks::rewriting`], the locks of the [`Indexer`].
+//! [`RemoteBlocks::rewriting`], the locks of the [`Mover`] or those of the [`Indexer`].
 
 mod authenticated;
 mod backfill;
+mod background;
 mod batch;
 mod commit;
 mod families;
@@ -31,22 +34,28 @@ pub mod fault_injection;
 mod indexing;
 mod install;
 mod keyring;
+mod layout;
+mod mover;
 mod opening;
 mod pinned;
 mod remote;
 mod remote_blocks;
 mod removal;
 mod repair;
+mod resuming;
 mod scrub;
 mod signals;
 mod sizes;
 mod stored_tip;
+mod stripes;
+mod tail;
 #[cfg(test)]
 mod tests;
 mod tip_selection;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     genesis::Genesis,
@@ -55,23 +64,31 @@ use cairn_ledger::{
 };
 use cairn_tikv::{CallError, Space};
 use parking_lot::Mutex;
-pub use scrub::ScrubReport;
 
 use self::{
     authenticated::{AuthenticatedKeys, Secret},
+    background::Background,
     commit::Committer,
+    layout::Layout,
+    mover::Mover,
     opening::OpenedKeys,
-    remote::{RemoteKeys, TikvKeys, all_keys, remove_range},
+    remote::{TikvKeys, all_keys},
     remote_blocks::RemoteBlocks,
     scrub::Scrub,
     signals::Signals,
 };
+pub use self::{layout::CacheSize, scrub::ScrubReport};
+pub(crate) use self::{
+    layout::has_layout,
+    remote::{RemoteKeys, remove_range},
+};
 use super::{
     BlockWithChanges, DamageCounts, Findings, IdRange, Maintenance, SnapshotPart, Snapshots, Store,
-    StoreError, StoreReader, StoreStatus, StoreWriter,
+    StoreError, StoreReader, StoreStatus, StoreWriter, TikvStatus,
     files::{Directory, exists},
     index::{Indexer, Limits, read_from_index},
     next_block::NextBlock,
+    paged::{self, Pager, ResumePoint, Ticket},
     threads::Workers,
 };
 
@@ -86,7 +103,32 @@ const DAMAGE_NOTE: &str = "tikv.damaged";
 const DIVERGENCE_NOTE: &str = "tikv.diverged";
 const SCRUB_POSITION_FILE: &str = "tikv.scrub";
 
-/// A store with its blocks and its tip in TiKV, and the index of its state on the validator's volume.
+/// A process that is about to end begins no further move of its tail after this time.
+const LAST_MOVE_WITHIN: Duration = Duration::from_secs(2);
+
+/// What tests change, and the size of the cache.
+#[derive(Clone, Copy, Debug)]
+struct Options {
+    limits: Limits,
+    cache: CacheSize,
+    /// See [`Committer::always_waits`].
+    always_waits: bool,
+    /// Without its [`Background`], a test takes the steps of those threads itself.
+    has_background: bool,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            limits: Limits::default(),
+            cache: CacheSize::default(),
+            always_waits: false,
+            has_background: true,
+        }
+    }
+}
+
+/// A store in TiKV. The validator's volume has the newest blocks, and a cache of the index.
 pub struct TikvStore {
     tikv: Arc<AuthenticatedKeys>,
     blocks: Arc<RemoteBlocks>,
@@ -94,6 +136,11 @@ pub struct TikvStore {
     /// Held while the absent or pruned heights change: during a backfill, a pruning, or the installation of a snapshot.
     fetching: Mutex<()>,
     committer: Committer,
+    mover: Arc<Mover>,
+    pager: Arc<Pager>,
+    layout: Layout,
+    secret: Secret,
+    background: Background,
     scrub: Arc<Scrub>,
     signals: Arc<Signals>,
     /// The keys of all volumes that this validator has had, from which an erasure deletes blocks too. `None` if an
@@ -129,7 +176,15 @@ impl TikvStore {
         genesis: Arc<Genesis>,
         validator: &str,
     ) -> Result<Self, StoreError> {
-        Self::open_recording(space, directory, genesis, validator, None, &Findings::ignored())
+        Self::open_recording(
+            space,
+            directory,
+            genesis,
+            validator,
+            CacheSize::default(),
+            None,
+            &Findings::ignored(),
+        )
     }
 
     /// Does [`TikvStore::open`], and adds to `findings` what is wrong, now and later. With `backup`, a pruned
@@ -142,12 +197,21 @@ impl TikvStore {
         directory: &Path,
         genesis: Arc<Genesis>,
         validator: &str,
+        cache: CacheSize,
         backup: Option<crate::BackupBlocks>,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let directory = Self::claim_directory(directory, &genesis, findings)?.with_backup(backup);
-        let limits = Limits::default();
-        Self::open_wrapped(space, directory.into(), genesis, validator, limits, findings, unwrapped)
+        let options = Options { cache, ..Options::default() };
+        Self::open_wrapped(
+            space,
+            directory.into(),
+            genesis,
+            validator,
+            options,
+            findings,
+            unwrapped,
+        )
     }
 
     /// Opens the store in the directory of an open embedded store, for a change of the store.
@@ -159,10 +223,11 @@ impl TikvStore {
         directory: Arc<Directory>,
         genesis: Arc<Genesis>,
         validator: &str,
+        cache: CacheSize,
     ) -> Result<Self, StoreError> {
-        let limits = Limits::default();
+        let options = Options { cache, ..Options::default() };
         let findings = &Findings::ignored();
-        Self::open_wrapped(space, directory, genesis, validator, limits, findings, unwrapped)
+        Self::open_wrapped(space, directory, genesis, validator, options, findings, unwrapped)
     }
 
     /// Keeps erasures from deleting blocks of the validator's other volumes, one of which may still be in use.
@@ -240,6 +305,10 @@ impl TikvStore {
             KEYRING_FILE,
             KEYRING_PARTS_DIRECTORY,
             pinned::FILE,
+            tail::DIRECTORY,
+            layout::FILE,
+            paged::CACHE_FILE,
+            paged::KEPT_RESUME_POINTS_FILE,
             // The drafts and leftovers of the index, which `IndexDirectory` keeps beside it.
             "rows-partial",
             "rows-new",
@@ -276,7 +345,7 @@ impl TikvStore {
         directory: Arc<Directory>,
         genesis: Arc<Genesis>,
         validator: &str,
-        limits: Limits,
+        options: Options,
         findings: &Findings,
         wrap: impl FnOnce(TikvKeys) -> Arc<dyn RemoteKeys>,
     ) -> Result<Self, StoreError> {
@@ -286,7 +355,7 @@ impl TikvStore {
         let all_volumes = TikvKeys::new(space);
         opening::log_other_volumes(&all_volumes, &secret.volume(), findings)?;
         let opened = OpenedKeys::open(remote, directory, secret, genesis, findings)?;
-        let mut store = Self::start(opened, limits, findings)?;
+        let mut store = Self::start(opened, options, findings)?;
         store.all_volumes = Some(all_volumes);
         Ok(store)
     }
@@ -355,6 +424,7 @@ impl Drop for TikvStore {
         self.signals.request(|requests| requests.is_dropped = true);
         self.index.abandon();
         self.workers.join();
+        self.background.stop();
     }
 }
 
@@ -363,6 +433,10 @@ impl StoreReader for TikvStore {
 
     fn block_tree(&self) -> Arc<crate::BlockTree> {
         Arc::clone(&self.directory.block_tree)
+    }
+
+    fn pager(&self) -> Option<Arc<Pager>> {
+        Some(Arc::clone(&self.pager))
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
@@ -387,7 +461,9 @@ impl StoreReader for TikvStore {
     }
 
     fn unavailable_because(&self) -> Option<String> {
-        if let Some(why) = self.tikv.unavailable_because() {
+        if let Some(why) = self.tikv.unavailable_because()
+            && self.committer.waits_for_tikv()
+        {
             return Some(why);
         }
         self.index.complete_index().err().map(|error| error.to_string())
@@ -485,6 +561,10 @@ impl Maintenance for TikvStore {
         self.prune_blocks(to)
     }
 
+    fn write_resume_point(&self, resume_point: ResumePoint) -> Result<Ticket, StoreError> {
+        self.save_resume_point(resume_point)
+    }
+
     /// Nothing more is prunable if a size that is not in memory cannot be read, as while TiKV is unreachable.
     fn prune_height_for(&self, bytes: u64) -> Height {
         self.newest_blocks_within(bytes).map_or_else(|_| self.pruned_to(), |newest| newest.after)
@@ -543,7 +623,15 @@ impl Store for TikvStore {
     }
 
     fn status(&self) -> StoreStatus {
-        StoreStatus { name: Some("tikv"), change: None }
+        let tail = self.tikv.tail.size();
+        let tikv = TikvStatus {
+            unreachable_because: self.tikv.unavailable_because(),
+            tail_blocks: tail.blocks,
+            tail_bytes: tail.bytes,
+            tail_age: tail.age,
+            files: self.pager.usage(),
+        };
+        StoreStatus { name: Some("tikv"), change: None, tikv: Some(tikv) }
     }
 
     fn interrupt(&self) {
@@ -556,5 +644,12 @@ impl Store for TikvStore {
         self.signals.request(|requests| requests.is_stopping = true);
         self.index.stop();
         self.workers.join();
+        self.background.stop();
+        // The next start moves what is left.
+        let since_stop = Stopwatch::start();
+        let has_time =
+            || !self.signals.requests().is_interrupted || since_stop.elapsed() < LAST_MOVE_WITHIN;
+        while self.tikv.tail.first().is_some() && has_time() && self.mover.move_batch().is_ok() {}
+        self.mover.raise_due_watermark();
     }
 }

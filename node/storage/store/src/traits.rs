@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use crate::{
     AssetRange, BlockTree, DamageCounts, IdRange, Located, OwnedOutput, OwnerRange, Rows,
     SnapshotPart, Spent, StoreError, UnspentList, UnspentPart, UnspentRange,
+    paged::{Pager, PagerUsage, ResumePoint, Ticket},
 };
 
 /// A store for blocks and state. All calls may block for disk I/O. The contract tests of `cairn_store` check
@@ -52,6 +53,23 @@ pub struct StoreStatus {
     pub name: Option<&'static str>,
     /// How far the change to another store is, in one sentence.
     pub change: Option<String>,
+    /// `None` unless the store is in TiKV.
+    pub tikv: Option<TikvStatus>,
+}
+
+/// How far TiKV is behind the validator, and what it has of its files.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TikvStatus {
+    /// Why TiKV does not answer, if it does not. Commits may go on meanwhile.
+    pub unreachable_because: Option<String>,
+    /// The number of committed blocks that only the volume has.
+    pub tail_blocks: u64,
+    /// Their size there.
+    pub tail_bytes: u64,
+    /// The time for which this process has had the oldest of them.
+    pub tail_age: Duration,
+    /// The files of the indexes.
+    pub files: PagerUsage,
 }
 
 /// The last block and the state after it, read in one step so that no commit comes between them.
@@ -86,6 +104,11 @@ pub trait StoreReader: Send + Sync + 'static {
 
     /// The tree over the ids of all blocks. A commit does not add to it: [`BlockTree::follow`] does.
     fn block_tree(&self) -> Arc<BlockTree>;
+
+    /// What keeps the files of indexes in TiKV; `None` if they stay on the volume.
+    fn pager(&self) -> Option<Arc<Pager>> {
+        None
+    }
 
     /// The state of the transactions and outputs that `reads` names, as of the last block.
     fn view(&self, reads: &Reads) -> Result<View, StoreError>;
@@ -391,6 +414,16 @@ pub trait Maintenance {
     /// The least height up to which blocks must be pruned so that the others take at most `bytes`.
     fn prune_height_for(&self, _bytes: u64) -> Height {
         Height(0)
+    }
+
+    /// Adds the store's own files to a resume point, and writes it to TiKV, with all blocks up to the tip. The caller's
+    /// files must not be ahead of that tip.
+    ///
+    /// # Errors
+    /// [`StoreError::Unreachable`] while TiKV does not answer, or the index is being rebuilt; [`StoreError::Foreign`]
+    /// if the store has no [pager](StoreReader::pager), or another process has taken its keys.
+    fn write_resume_point(&self, _resume_point: ResumePoint) -> Result<Ticket, StoreError> {
+        Err(StoreError::Foreign("this store has no resume points".to_owned()))
     }
 
     /// The size of the blocks that are not pruned.

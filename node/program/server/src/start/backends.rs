@@ -13,7 +13,7 @@ use cairn_store::{
     BackupBlocks, DamagedBlocks, Directory, Findings, Store, StoreError,
     change::{Backends, ChangeRecord, ChangingStore, Plan},
     embedded::{Embedded, TemporaryCopy},
-    tikv::TikvStore,
+    tikv::{CacheSize, TikvStore},
 };
 use cairn_telemetry::metrics::Metrics;
 
@@ -251,7 +251,13 @@ impl Backends for LockedStores {
         if kind == StoreKind::Tikv {
             let space =
                 tikv.as_ref().expect("a configuration with that store has [tikv]").claim_once()?;
-            return Ok(Arc::new(TikvStore::open_beside(space, directory, genesis, validator)?));
+            return Ok(Arc::new(TikvStore::open_beside(
+                space,
+                directory,
+                genesis,
+                validator,
+                CacheSize::default(),
+            )?));
         }
         let store = Embedded::open_beside(directory, genesis)?;
         store.count_flushes(metrics.snapshot.clone());

@@ -18,7 +18,10 @@ use cairn_order::{
     forward::MeshTransport,
     tikv::{IndependentConfig, Prefix, Tikv as TikvOrder, TikvConfig as OrderConfig},
 };
-use cairn_store::{Findings, StoreError, tikv::TikvStore};
+use cairn_store::{
+    Findings, StoreError,
+    tikv::{CacheSize, TikvStore},
+};
 use cairn_telemetry::metrics::Metrics;
 use cairn_tikv::{
     CallError, ClaimError, Client, CollectionOptions, CollectionOutcome, FinishedCall, Space,
@@ -134,6 +137,7 @@ impl Tikv {
                 directory,
                 Arc::clone(genesis),
                 validator,
+                CacheSize::default(),
                 backup.cloned(),
                 findings,
             )

@@ -27,6 +27,7 @@ use crate::{
         record::OtherStore,
     },
     forward,
+    paged::{Pager, ResumePoint, Ticket},
 };
 
 /// How long erasing and pruning wait for the current step of the copy. A step that installs a snapshot or meets an
@@ -75,6 +76,7 @@ impl StoreReader for ChangingStore {
         fn unspent_count(list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError>;
         fn pruned_to() -> Height;
         fn unavailable_because() -> Option<String>;
+        fn pager() -> Option<Arc<Pager>>;
         fn incomplete_because() -> Option<String>;
         fn snapshot_height() -> Option<Height>;
     }
@@ -112,6 +114,7 @@ impl Maintenance for ChangingStore {
         fn damaged() -> Vec<Height>;
         fn prune_height_for(bytes: u64) -> Height;
         fn block_bytes() -> u64;
+        fn write_resume_point(resume_point: ResumePoint) -> Result<Ticket, StoreError>;
         fn unloaded_filter_bytes() -> u64;
         fn first_unindexed() -> Option<Height>;
         fn index_pruned(block: &Block) -> Result<(), StoreError>;

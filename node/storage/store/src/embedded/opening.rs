@@ -135,6 +135,7 @@ fn index_directory_in(directory: &Directory, genesis: &Genesis) -> IndexDirector
         backup: directory.backup.clone(),
         remedy,
         earlier_key: None,
+        pager: None,
     }
 }
 

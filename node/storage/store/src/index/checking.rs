@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use cairn_base::{files::open_uncached, pace::Pace};
+use cairn_base::pace::Pace;
 
 use super::{Index, Manifest, ROWS, row};
 use crate::{
@@ -80,14 +80,14 @@ impl Index {
         if start.run == 0 {
             let path = self.directory.path.join(ROWS);
             let check_from = |first, has_read: &dyn Fn(u64, u64) -> bool| {
-                let rows = open_uncached(&path).map_err(read_error(&path, 0))?;
-                row::check(rows, &path, first..manifest.row_bytes, has_read)
+                let rows = self.rows.uncached(&path).map_err(read_error(&path, 0))?;
+                row::check(&rows, &path, first..manifest.row_bytes, has_read)
             };
             let mut checked = check_from(start.row_bytes, &|row_bytes, bytes| {
                 has_read(CheckedTo { row_bytes, ..start }, bytes)
             });
-            let has_failed_at_once =
-                checked.is_err() && position.get().row_bytes == start.row_bytes;
+            let has_failed_at_once = matches!(checked, Err(StoreError::Corrupt { .. }))
+                && position.get().row_bytes == start.row_bytes;
             if has_failed_at_once && start.row_bytes > 0 {
                 // After the index was put back from a copy, the position may be inside a row, which is no damage.
                 // A check of all rows decides. It ignores the pace, and records no position.

@@ -26,6 +26,7 @@ use super::{
 use crate::{
     IdRange, StoreError,
     chunk::{self, COMMITTED_BYTES, CommitStatus, PastRows, SPENT_BYTES, steps},
+    paged::read_in_batches,
     together::read_together,
 };
 
@@ -134,7 +135,13 @@ impl Index {
                 break;
             }
             before_read()?;
-            for (entry, row) in batch.iter().zip(read_together(&batch, read)) {
+            let is_evicted = self.rows.evicted_bytes() > 0;
+            let rows = if is_evicted {
+                read_in_batches(&batch, read)
+            } else {
+                read_together(&batch, read)
+            };
+            for (entry, row) in batch.iter().zip(rows) {
                 chunk.add_row(family, entry, &row?);
             }
         }

@@ -11,6 +11,7 @@
 use std::{
     fs::{self, File},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use cairn_base::files::{RESERVE_BYTES, check_room};
@@ -20,6 +21,7 @@ use super::{Index, Manifest, Progress, draft::is_unfinished_snapshot};
 use crate::{
     BackupBlocks, StoreError,
     files::{corrupt, exists, io_error, remove_if_there, remove_tree, sync_directory},
+    paged::Pager,
 };
 
 /// The name of a file in an index that was set aside although it could be opened. It keeps
@@ -38,6 +40,8 @@ pub(crate) struct IndexDirectory {
     pub(crate) remedy: &'static str,
     /// The key with which an earlier version has hashed the ids of refused transactions, if it has.
     pub(crate) earlier_key: Option<[u8; 32]>,
+    /// With it, the rows and runs may be in TiKV.
+    pub(crate) pager: Option<Arc<Pager>>,
 }
 
 impl IndexDirectory {
@@ -141,7 +145,9 @@ impl IndexDirectory {
 
     /// Fails unless the disk has room to build a second index of the same size.
     pub(super) fn check_room_for_copy(&self) -> Result<(), StoreError> {
-        let files = fs::read_dir(&self.path).into_iter().flatten().flatten();
+        // An index that is evicted needs no room of its own.
+        let can_evict = self.pager.as_ref().is_some_and(|pager| pager.can_evict());
+        let files = fs::read_dir(&self.path).into_iter().flatten().flatten().filter(|_| !can_evict);
         let bytes: u64 =
             files.filter_map(|file| file.metadata().ok()).map(|metadata| metadata.len()).sum();
         check_room(&self.path, RESERVE_BYTES + bytes).map_err(|source| {

@@ -21,6 +21,10 @@ use super::{
 };
 use crate::{AssetRange, OwnedOutput, OwnerRange, Spent, StoreError};
 
+/// A list whose rows may be in TiKV fetches ever more of them together, because its reader may stop at any row.
+const ROWS_AHEAD_GROWTH: usize = 8;
+const ROWS_AHEAD_MAX: usize = 256;
+
 impl Index {
     /// The number of entries of a family. It may be too high: what came with a snapshot gets a second entry when its
     /// block is fetched.
@@ -54,13 +58,31 @@ impl Index {
     ) -> impl Iterator<Item = Result<(Place, TransactionRow), StoreError>> {
         let mut entries =
             self.entries(family, position_bounds(key, positions), backwards).peekable();
+        let mut ahead = Vec::new().into_iter();
+        let mut count = 1;
         iter::from_fn(move || {
-            let entry = next_transaction(&mut entries)?;
-            Some(entry.and_then(|entry| {
+            if ahead.len() == 0 {
+                let next = iter::from_fn(|| next_transaction(&mut entries)).take(count);
+                let next: Vec<_> = next.collect();
+                if self.rows.evicted_bytes() > 0 {
+                    self.prefetch_rows(family, &Vec::from_iter(next.iter().flatten().copied()));
+                    count = ROWS_AHEAD_MAX.min(count * ROWS_AHEAD_GROWTH);
+                }
+                ahead = next.into_iter();
+            }
+            Some(ahead.next()?.and_then(|entry| {
                 let row = self.with_lookup(|lookup| lookup.transaction_row(family, &entry))?;
                 Ok((entry.place(), row))
             }))
         })
+    }
+
+    /// Brings the evicted rows of entries into the cache.
+    fn prefetch_rows(&self, family: Family, entries: &[Entry]) {
+        // An error occurs again when the row is read.
+        let _ = self.find_together(entries, |lookup, entry| {
+            lookup.has_row(entry.row).then(|| lookup.row(family, entry.key, entry.row)).transpose()
+        });
     }
 
     /// The place of an asset's CREATE.

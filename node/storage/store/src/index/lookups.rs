@@ -19,7 +19,6 @@ use super::{
     Index, ROWS, Tables,
     conversion::hashed_id,
     entry::{Entry, Family, id_key, mix, output_key},
-    file::{Wait, read_at},
     memtable::Memtable,
     row::{Row, TransactionRow},
     run::Run,
@@ -28,6 +27,7 @@ use super::{
 use crate::{
     Committed, Created, Located, Rows, StoreError,
     files::{corrupt, read_error},
+    paged::{Wait, is_in_batch},
 };
 
 /// Most rows take one read of this size.
@@ -108,6 +108,15 @@ impl<'a> Lookup<'a> {
         }
     }
 
+    /// Whether the row at an offset is within the scope.
+    pub(super) fn has_row(&self, offset: u64) -> bool {
+        match self.scope {
+            Scope::Whole(_) => true,
+            Scope::Memtables(_) => offset >= self.file_end(),
+            Scope::Files(_) => offset < self.file_end(),
+        }
+    }
+
     /// The row that the cache has for the key of an output, if it is within the scope.
     fn cached_row(&self, key: u64) -> Option<u64> {
         match self.scope {
@@ -127,9 +136,16 @@ impl<'a> Lookup<'a> {
             memtable.find(family, key, &mut entries);
         }
         let hash = mix(key, self.index.salt);
+        let mut result = Ok(());
         for run in self.runs() {
-            run.find(family, key, hash, self.wait, &mut entries)?;
+            let found = run.find(family, key, hash, self.wait, &mut entries);
+            // A batch learns the pages of all runs in one attempt.
+            if found.is_err() && !is_in_batch() {
+                return found.map(|()| entries);
+            }
+            result = result.and(found);
         }
+        result?;
         entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.row));
         Ok(entries)
     }
@@ -147,7 +163,9 @@ impl<'a> Lookup<'a> {
             decode(memtable.rows.get((offset - memtable.start) as usize..).unwrap_or_default())
         } else {
             let mut bytes = vec![0; length.min(self.file_end().saturating_sub(offset)) as usize];
-            read_at(&self.index.rows, &mut bytes, offset, self.wait)
+            self.index
+                .rows
+                .read(&mut bytes, offset, self.wait)
                 .map_err(|error| read_error(&path(), offset)(error))?;
             decode(&bytes)
         };
@@ -248,7 +266,12 @@ impl<'a> Lookup<'a> {
         if let Some(row) = self.cached(at)? {
             return Ok(OutputState::Unspent(row));
         }
-        Ok(match self.spender(at)? {
+        let spending = self.spender(at);
+        // A batch learns the pages of both searches in one attempt.
+        if spending.is_err() && is_in_batch() && !registry::is_key(at) {
+            let _ = self.output_row(at);
+        }
+        Ok(match spending? {
             Some(Spending { spender, .. }) => OutputState::Spent(spender),
             // A key of the registry is no output of a transaction, so none is looked up.
             None if registry::is_key(at) => OutputState::Unknown,
@@ -310,8 +333,10 @@ impl Index {
                 Err(_) => Files::of(&tables),
             }
         };
-        // The result lacks the memtables, and an error occurs again below.
-        let _ = read(&Lookup::in_files(self, &files));
+        // The result lacks the memtables, and an error occurs again below. Commits must not wait for TiKV's timeout.
+        if let Err(error @ StoreError::Unreachable(_)) = read(&Lookup::in_files(self, &files)) {
+            return Err(error);
+        }
         read(&Lookup::in_tables(self, &self.tables.read(), Wait::Allowed))
     }
 

@@ -125,11 +125,15 @@ impl Manifest {
     }
 
     pub(super) fn write(&self, directory: &IndexDirectory) -> Result<(), StoreError> {
+        replace(&directory.path.join(FILE), |file| file.write_all(&self.encode(directory)))
+    }
+
+    pub(super) fn encode(&self, directory: &IndexDirectory) -> Vec<u8> {
         let mut writer = Writer::tagged(TAG);
         writer.raw(&directory.label).u64(self.salt).u64(self.row_bytes).u64(self.last_run);
         write_runs(&mut writer, &self.runs);
         self.progress.write(&mut writer);
-        write_checked(&directory.path.join(FILE), writer.finish())
+        with_checksum(writer.finish())
     }
 
     pub(super) fn read(directory: &IndexDirectory) -> Result<Self, StoreError> {
@@ -170,13 +174,12 @@ pub(super) fn read_runs(reader: &mut Reader<'_>) -> Result<Vec<RunInfo>, DecodeE
     Ok(runs)
 }
 
-/// Replaces a file by these bytes and their checksum.
-pub(super) fn write_checked(path: &Path, mut bytes: Vec<u8>) -> Result<(), StoreError> {
+pub(super) fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
-    replace(path, |file| file.write_all(&bytes))
+    bytes
 }
 
-/// Reads a file of [`write_checked`], and returns the bytes before the checksum.
+/// Reads a file whose content is from [`with_checksum`], and returns the bytes before the checksum.
 pub(super) fn read_checked(path: &Path) -> Result<Vec<u8>, StoreError> {
     let bytes = fs::read(path).map_err(read_error(path, 0))?;
     match bytes.split_last_chunk() {

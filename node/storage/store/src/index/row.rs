@@ -13,9 +13,9 @@
 //! a spender. So both share one kind of row. A snapshot has no inputs, so each of its spenders needs such a row too.
 
 use std::{
-    fs::File,
-    io::{BufReader, Read, Seek, SeekFrom},
+    io::{self, BufReader, Read},
     ops::Range,
+    os::unix::fs::FileExt,
     path::Path,
 };
 
@@ -31,6 +31,7 @@ use super::entry::{Family, id_key, output_key, owner_key};
 use crate::{
     Committed, Refused, StoreError,
     files::{corrupt, read_error},
+    paged::PagedFile,
     varint::{is_last_byte, put, put_count, take, take_count, take_u32},
 };
 
@@ -389,13 +390,16 @@ impl RowWriter {
 /// Compares the rows in a part of a file with their checksums. After each row, `has_read` gets the offset of the next one
 /// and the bytes read, and returns whether to continue.
 pub(super) fn check(
-    mut file: File,
+    file: &PagedFile,
     path: &Path,
     offsets: Range<u64>,
     has_read: &dyn Fn(u64, u64) -> bool,
 ) -> Result<(), StoreError> {
-    file.seek(SeekFrom::Start(offsets.start)).map_err(read_error(path, offsets.start))?;
-    for row in read_all(BufReader::with_capacity(256 << 10, file), path, offsets) {
+    let bytes = FileRange {
+        offsets: offsets.clone(),
+        read: |bytes: &mut [u8], at| file.read_exact_at(bytes, at),
+    };
+    for row in read_all(BufReader::with_capacity(256 << 10, bytes), path, offsets) {
         let (Range { start, end }, _) = row?;
         if !has_read(end, end - start) {
             break;
@@ -426,6 +430,23 @@ pub(super) fn read_all(
         let row = (!offsets.is_empty()).then(|| read(offsets.start))?;
         Some(row.inspect(|(read, _)| offsets.start = read.end))
     })
+}
+
+/// Reads a range of the file with the rows. It needs no lock, because those rows never change.
+pub(super) struct FileRange<R> {
+    pub(super) offsets: Range<u64>,
+    /// Reads exactly the bytes at an offset.
+    pub(super) read: R,
+}
+
+impl<R: Fn(&mut [u8], u64) -> io::Result<()>> Read for FileRange<R> {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        let length = self.offsets.end.saturating_sub(self.offsets.start).min(bytes.len() as u64);
+        let bytes = &mut bytes[..length as usize];
+        (self.read)(bytes, self.offsets.start)?;
+        self.offsets.start += length;
+        Ok(bytes.len())
+    }
 }
 
 #[cfg(test)]

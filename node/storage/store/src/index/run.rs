@@ -18,7 +18,7 @@ mod summary;
 mod writer;
 
 use std::{
-    fs::{self, File},
+    fs,
     ops::Range,
     path::{Path, PathBuf},
     sync::{Arc, LazyLock},
@@ -33,13 +33,13 @@ use self::{
 pub(super) use self::{summary::GROUP_BYTES, writer::RunWriter};
 use super::{
     entry::{Bounds, Entry, Family, key_bounds, mix},
-    file::{Wait, read_at},
     indexer::is_small_index,
     summaries::index_memory,
 };
 use crate::{
     StoreError,
     files::{corrupt, read_error},
+    paged::{PagedFile, Pager, Residence, ResumePoint, Wait, paged_name, remove_paged_file},
 };
 
 /// A run with more pages has a summary. These are the entries of some 250,000 transfers.
@@ -74,18 +74,19 @@ fn seed_of(number: u64, salt: u64) -> u64 {
 
 /// Removes the files of a run. It ignores errors: the next start removes each run that the manifest does not name.
 pub(super) fn remove_run(run: &Path) {
-    let _ = fs::remove_file(run);
-    let _ = fs::remove_file(summary::path_beside(run));
+    let _ = remove_paged_file(run);
+    let _ = remove_paged_file(&summary::path_beside(run));
 }
 
 /// Removes all runs in a directory except `kept`. It ignores errors: a leftover run only wastes space.
 pub(super) fn remove_others(directory: &Path, kept: &[RunInfo]) {
     let Ok(files) = fs::read_dir(directory) else { return };
-    for path in files.flatten().map(|file| file.path()) {
+    for name in files.flatten().map(|file| file.file_name()) {
+        let path = directory.join(paged_name(&name.to_string_lossy()));
         let run = path.with_extension("run");
         let is_kept = kept.iter().any(|info| run == path_of(directory, info.number));
         if !is_kept && (path == run || path == summary::path_beside(&run)) {
-            let _ = fs::remove_file(path);
+            let _ = remove_paged_file(&path);
         }
     }
 }
@@ -118,7 +119,7 @@ enum Guide {
 pub(super) struct Run {
     pub(super) info: RunInfo,
     pub(super) path: PathBuf,
-    file: Arc<File>,
+    file: PagedFile,
     salt: u64,
     sections: Vec<Section>,
     guide: Guide,
@@ -136,24 +137,33 @@ pub(super) struct GuideSize {
 
 impl Run {
     /// Reads the head of the summary, or else the footer.
-    pub(super) fn open(directory: &Path, info: RunInfo, salt: u64) -> Result<Self, StoreError> {
-        Self::open_within(directory, info, salt, index_memory() / 2)
+    pub(super) fn open(
+        directory: &Path,
+        pager: Option<&Arc<Pager>>,
+        info: RunInfo,
+        salt: u64,
+    ) -> Result<Self, StoreError> {
+        Self::open_within(directory, pager, info, salt, index_memory() / 2)
     }
 
     /// Of a footer above `footer_bytes_max` it keeps only what the head of a summary would have.
     pub(super) fn open_within(
         directory: &Path,
+        pager: Option<&Arc<Pager>>,
         info: RunInfo,
         salt: u64,
         footer_bytes_max: u64,
     ) -> Result<Self, StoreError> {
         let path = path_of(directory, info.number);
-        let file = Arc::new(File::open(&path).map_err(read_error(&path, 0))?);
-        let length = file.metadata().map_err(read_error(&path, 0))?.len();
+        let file =
+            PagedFile::open(&path, pager, Residence::Evictable).map_err(read_error(&path, 0))?;
+        let length = file.length().map_err(read_error(&path, 0))?;
         if length < info.bytes {
             return Err(corrupt(&path, length, "it is too short"));
         }
-        if let Some((sections, summary)) = Summary::open(&path, info, seed_of(info.number, salt)) {
+        let summary = PagedFile::open(&summary::path_beside(&path), pager, Residence::Kept);
+        let open = |summary| Summary::open(summary, info, seed_of(info.number, salt));
+        if let Some((sections, summary)) = summary.ok().and_then(open) {
             return Ok(Self { info, path, file, salt, sections, guide: Guide::Summary(summary) });
         }
         let at = info.footer_at();
@@ -220,7 +230,7 @@ impl Run {
 
     fn read_pages(&self, first: u64, pages: &mut [Page], wait: Wait) -> Result<(), StoreError> {
         let at = first * PAGE_BYTES as u64;
-        read_at(&self.file, pages.as_flattened_mut(), at, wait).map_err(read_error(&self.path, at))
+        self.file.read(pages.as_flattened_mut(), at, wait).map_err(read_error(&self.path, at))
     }
 
     /// Adds the entries of a page that are within bounds to a list.
@@ -233,6 +243,18 @@ impl Run {
     ) -> Result<(), StoreError> {
         page::decode(self.seed(), number, page, bounds, found)
             .map_err(|error| corrupt(&self.path, number * PAGE_BYTES as u64, error.to_string()))
+    }
+
+    /// Adds its files to a resume point.
+    pub(super) fn add_to(&self, resume_point: &mut ResumePoint) {
+        resume_point.add_paged(&self.path, &self.file, self.info.bytes);
+        // A new volume makes a summary again that is left out.
+        if let Guide::Summary(summary) = &self.guide
+            && let Some(file) = summary.file().filter(|_| !summary.is_damaged())
+            && let Ok(bytes) = file.length()
+        {
+            resume_point.add_paged(&self.summary_path(), file, bytes);
+        }
     }
 
     /// The size of its files.
@@ -289,7 +311,7 @@ impl Run {
     pub(super) fn needs_summary(&self) -> bool {
         match &self.guide {
             Guide::Footer(_) => self.info.pages > *LARGE_PAGES,
-            Guide::Summary(summary) => summary.is_damaged() || !summary.has_file(),
+            Guide::Summary(summary) => summary.is_damaged() || summary.file().is_none(),
         }
     }
 }

@@ -15,7 +15,7 @@ use super::{
     run::{GROUP_BYTES, Run},
     writing::replaced_error,
 };
-use crate::{StoreError, files::io_error};
+use crate::{StoreError, files::io_error, paged::remove_paged_file};
 
 /// The default of [`set_index_memory`], in MiB.
 pub const INDEX_MEMORY_MIB: u64 = 128;
@@ -67,7 +67,14 @@ impl Index {
     /// Takes one step towards the best use of so much memory. Returns false if none was due.
     pub(super) fn load_summaries(&self, memory_bytes: u64) -> Result<bool, StoreError> {
         let Some((run, groups)) = self.next_load(memory_bytes) else { return Ok(false) };
-        self.use_copy(run.with_loaded(groups)).map(|()| true)
+        let copy = run.with_loaded(groups);
+        // On a new volume, the summary may still be in TiKV.
+        let is_cut_short = copy.guide_size().loaded_groups < groups && !copy.needs_summary();
+        self.use_copy(copy)?;
+        if is_cut_short {
+            return Err(StoreError::Unreachable("a summary is not fetched yet".to_owned()));
+        }
+        Ok(true)
     }
 
     /// The smallest run that is large and has no intact summary.
@@ -95,13 +102,13 @@ impl Index {
         let summary = {
             let saved = self.saved.lock();
             saved.as_ref().ok_or_else(replaced_error)?;
-            run.begin_summary()?
+            run.begin_summary(self.directory.pager.as_ref())?
         };
         summary.write(should_continue).inspect_err(|_| {
             // After a replacement, the path may be that of another index's summary.
             if let Some(_manifest) = &*self.saved.lock() {
                 // Ignore errors: the next attempt removes it too.
-                let _ = std::fs::remove_file(run.summary_path());
+                let _ = remove_paged_file(&run.summary_path());
             }
         })
     }

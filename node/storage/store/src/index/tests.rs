@@ -1,7 +1,6 @@
 //! The index against maps in memory. The contract tests of both stores check it with real blocks.
 
 mod chunks;
-pub(super) mod disk;
 mod large;
 mod unspent;
 
@@ -128,6 +127,7 @@ fn index_directory(scratch: &Scratch) -> IndexDirectory {
         backup: None,
         remedy: "",
         earlier_key: None,
+        pager: None,
     }
 }
 

@@ -4,19 +4,23 @@
 //! needs the disk, it asks only the memtables, and *defers* the key. The files never change, so many threads then look
 //! for the deferred keys in them, without the lock. The two answers together are that of the whole index.
 
-use std::{collections::HashMap, hash::Hash, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    hash::Hash,
+    sync::Arc,
+};
 
 use cairn_ledger::{
     cores::{Cores, OneCore},
-    ids::TransactionId,
+    ids::{OutputReference, TransactionId},
     rules::{OutputState, Reads, View},
 };
 
-use super::{Index, Tables, entry::output_key, file::Wait, lookups::Lookup, run::Run};
+use super::{Index, Tables, entry::output_key, lookups::Lookup, run::Run};
 use crate::{
     StoreError,
+    paged::{Wait, read_in_batches},
     pool::{self, AllCores},
-    together::read_on_threads,
 };
 
 /// [`Index::find_together`] releases the lock after so many keys.
@@ -116,7 +120,7 @@ impl Index {
         if !deferred.is_empty() {
             let files = Files::of(&self.tables.read());
             let lookup = Lookup::in_files(self, &files);
-            let found = read_on_threads(&deferred, |&index| find(&lookup, &keys[index]));
+            let found = read_in_batches(&deferred, |&index| find(&lookup, &keys[index]));
             for (index, value) in deferred.into_iter().zip(found) {
                 values[index] = value?;
             }
@@ -157,10 +161,45 @@ impl Index {
 
 /// Adds to a view what the files say of its deferred keys.
 fn complete(view: &mut View, deferred: Reads, files: &Lookup<'_>) -> Result<(), StoreError> {
-    let states = read_on_threads(&deferred.outputs, |at| files.output(at));
-    for (at, in_files) in deferred.outputs.iter().zip(states) {
-        let in_files = in_files?;
-        let state = view.outputs.get_mut(at).expect("a deferred key has a value");
+    // The ids that no output can decide share the calls of the outputs.
+    let of_outputs: HashSet<_> = deferred.outputs.iter().map(|at| at.transaction).collect();
+    let (mut ids, other_ids): (Vec<_>, Vec<_>) =
+        deferred.transactions.into_iter().partition(|id| of_outputs.contains(id));
+    let other_ids = other_ids.into_iter().filter(|id| !view.transactions[id]);
+    let outputs = deferred.outputs.into_iter().map(DeferredKey::Output);
+    complete_keys(view, &Vec::from_iter(outputs.chain(other_ids.map(DeferredKey::Id))), files)?;
+    ids.retain(|id| !view.transactions[id]);
+    complete_keys(view, &Vec::from_iter(ids.into_iter().map(DeferredKey::Id)), files)
+}
+
+enum DeferredKey {
+    Output(OutputReference),
+    Id(TransactionId),
+}
+
+enum Found {
+    Output(OutputReference, OutputState),
+    Id(TransactionId, bool),
+}
+
+fn complete_keys(
+    view: &mut View,
+    keys: &[DeferredKey],
+    files: &Lookup<'_>,
+) -> Result<(), StoreError> {
+    let find = |key: &DeferredKey| match *key {
+        DeferredKey::Output(at) => files.output(&at).map(|state| Found::Output(at, state)),
+        DeferredKey::Id(id) => files.transaction(&id).map(|row| Found::Id(id, row.is_some())),
+    };
+    for found in read_in_batches(keys, find) {
+        let (at, in_files) = match found? {
+            Found::Output(at, in_files) => (at, in_files),
+            Found::Id(id, is_committed) => {
+                view.transactions.insert(id, is_committed);
+                continue;
+            }
+        };
+        let state = view.outputs.get_mut(&at).expect("a deferred key has a value");
         // An output and its spender may be in different places, and either may be the newer row.
         if matches!(in_files, OutputState::Spent(_)) || *state == OutputState::Unknown {
             *state = in_files;
@@ -168,12 +207,6 @@ fn complete(view: &mut View, deferred: Reads, files: &Lookup<'_>) -> Result<(), 
         if matches!(state, OutputState::Unspent(_)) {
             view.transactions.entry(at.transaction).and_modify(|is_committed| *is_committed = true);
         }
-    }
-    let mut ids = deferred.transactions;
-    ids.retain(|id| !view.transactions[id]);
-    let are_committed = read_on_threads(&ids, |id| files.transaction(id).map(|row| row.is_some()));
-    for (id, is_committed) in ids.into_iter().zip(are_committed) {
-        view.transactions.insert(id, is_committed?);
     }
     Ok(())
 }

@@ -35,7 +35,7 @@ use parking_lot::RwLock;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
-    Index,
+    Index, IndexDirectory,
     entry::{Entries, Entry, Family, output_key, owner_key, position},
     row::Output,
     run::Run,
@@ -131,14 +131,18 @@ impl Lists {
 
 impl UnspentLists {
     /// Opens the lists of the index with this salt, which is on the disk up to `height`.
-    pub(super) fn open(index: &Path, salt: u64, height: Height) -> Self {
-        let lists = saving::load(&index.join(DIRECTORY), salt, height);
-        Self {
+    pub(super) fn open(
+        index: &IndexDirectory,
+        salt: u64,
+        height: Height,
+    ) -> Result<Self, StoreError> {
+        let lists = saving::load(&index.path.join(DIRECTORY), index.pager.as_ref(), salt, height)?;
+        Ok(Self {
             lists: RwLock::new(lists),
             // The lists may be unbuilt or behind the index, so the thread looks at them at once.
             backlog: AtomicUsize::new(BACKLOG_MAX),
             passed: AtomicU64::new(0),
-        }
+        })
     }
 
     /// Notes that a block with so many entries was added to the index.

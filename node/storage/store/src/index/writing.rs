@@ -5,7 +5,6 @@
 
 use std::{mem, sync::Arc};
 
-use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::{block::Header, ids::Height, state::StateHash};
 
 use super::{
@@ -142,7 +141,7 @@ impl Index {
     ) -> Result<(), StoreError> {
         let memtable = &frozen.memtable;
         assert_eq!(memtable.start, saved.row_bytes, "new rows follow the saved ones");
-        write_synced(&self.rows, &memtable.rows, memtable.start)
+        write_synced(self.rows.local(), &memtable.rows, memtable.start)
             .map_err(io_error("writing", &self.directory.path.join(ROWS)))?;
         let mut runs = self.tables.read().runs.clone();
         if !memtable.rows.is_empty() {
@@ -164,10 +163,12 @@ impl Index {
         }
         let progress = frozen.progress.clone();
         self.save(saved, Manifest { row_bytes: memtable.end(), progress, ..saved.clone() }, &runs)?;
-        let tables = &mut *self.tables.write();
-        tables.runs = runs;
-        tables.frozen = None;
-        Ok(())
+        {
+            let tables = &mut *self.tables.write();
+            tables.runs = runs;
+            tables.frozen = None;
+        }
+        self.rows.finish_to(saved.row_bytes).map_err(io_error("writing", &self.directory.path))
     }
 
     fn begin_run(
@@ -176,7 +177,8 @@ impl Index {
         merged: &[Arc<Run>],
     ) -> Result<RunWriter, StoreError> {
         saved.last_run += 1;
-        RunWriter::create(&self.directory.path, saved.last_run, self.salt, merged)
+        let pager = self.directory.pager.as_ref();
+        RunWriter::create(&self.directory.path, pager, saved.last_run, self.salt, merged)
     }
 
     /// Replaces the manifest by `new`, with these runs. After an error the disk has either manifest,
@@ -207,9 +209,7 @@ impl Index {
         runs: &[Arc<Run>],
         should_continue: &dyn Fn() -> bool,
     ) -> Result<(), StoreError> {
-        let bytes: u64 = runs.iter().map(|run| run.info.bytes + run.summary_bytes_max()).sum();
-        check_room(&self.directory.path, RESERVE_BYTES + bytes)
-            .map_err(io_error("merging", &self.directory.path))?;
+        self.check_room_for_merge(runs)?;
         let writer =
             self.begin_run(self.saved.lock().as_mut().ok_or_else(replaced_error)?, runs)?;
         let path = writer.path.clone();
@@ -234,7 +234,7 @@ impl Index {
     }
 
     /// Flushes and merges if the memtable has this weight. It is for code that adds many blocks or rows itself, as in a
-    /// replay or a draft. Runs stay as they are if the disk has no room for their merge.
+    /// replay or a draft. Runs stay as they are if the disk has no room for their merge, or TiKV does not answer.
     pub(crate) fn flush_above(&self, weight: usize) -> Result<(), StoreError> {
         if self.weight() < weight {
             return Ok(());
@@ -246,7 +246,7 @@ impl Index {
                 return Ok(());
             }
             match self.merge(&runs, &|| true) {
-                Err(StoreError::Full { .. }) => return Ok(()),
+                Err(StoreError::Full { .. } | StoreError::Unreachable(_)) => return Ok(()),
                 merged => merged?,
             }
         }

@@ -1,5 +1,5 @@
-//! Authenticates rows: each ends with a keyed hash over its key and its value, and the secret never
-//! leaves the validator's own volume.
+//! Authenticates rows: each ends with a keyed hash over its key and its value, and the secret leaves
+//! the validator's own volume only encrypted, in a resume point.
 //!
 //! So an administrator of TiKV can remove rows and restore old rows, but cannot forge, change or
 //! move any.
@@ -8,7 +8,7 @@
 //! meets damage creates the *damage note*, an empty file on the volume that requests a [scrub](super::scrub).
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     fs,
     ops::Range,
     path::{Path, PathBuf},
@@ -19,8 +19,10 @@ use cairn_ledger::{encoding::DecodeError, ids::ChainId};
 use cairn_tikv::Pair;
 
 use super::{
+    families::height_in,
     keyring::Keyring,
     remote::{RemoteKeys, UpdateFn, remove_range},
+    tail::Tail,
 };
 use crate::{
     Findings, Problem, StoreError,
@@ -55,6 +57,10 @@ impl Secret {
         })
     }
 
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        self.0.to_vec()
+    }
+
     /// The prefix of this volume's keys. It differs from the prefix of an earlier volume of the same
     /// validator.
     pub(super) fn volume(&self) -> String {
@@ -82,11 +88,12 @@ pub(super) struct ScannedKey {
 }
 
 /// The keys of a validator. Values are authenticated when they are written and verified when they
-/// are read.
+/// are read. The rows of the blocks in the [`Tail`] are read from there, except by [`AuthenticatedKeys::scan_all`].
 pub(super) struct AuthenticatedKeys {
     remote: Arc<dyn RemoteKeys>,
     name: String,
     pub(super) keyring: Keyring,
+    pub(super) tail: Tail,
     mac_key: [u8; 32],
     damage_note: PathBuf,
     findings: Findings,
@@ -98,13 +105,14 @@ impl AuthenticatedKeys {
         secret: &Secret,
         keyring: Keyring,
         chain: &ChainId,
-        damage_note: PathBuf,
+        directory: &Path,
         findings: Findings,
     ) -> Self {
         let name = remote.name();
         let material = [&secret.0[..], &chain.0, name.as_bytes()].concat();
         let mac_key = blake3::derive_key(MAC_KEY_CONTEXT, &material);
-        Self { remote, name, keyring, mac_key, damage_note, findings }
+        let damage_note = directory.join(super::DAMAGE_NOTE);
+        Self { remote, name, keyring, tail: Tail::new(directory), mac_key, damage_note, findings }
     }
 
     /// The values that bind the index to the blocks under these keys.
@@ -119,15 +127,42 @@ impl AuthenticatedKeys {
         &self,
         keys: Vec<Vec<u8>>,
     ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
+        let (in_tail, keys) = self.take_from_tail(keys)?;
         let mut values = self.remote.get_many(keys)?;
         for (key, value) in &mut values {
             self.verify(key, value)?;
         }
+        values.extend(in_tail);
         Ok(values)
     }
 
-    /// The first pairs of a range. A foreign value is an error.
+    /// The rows that the tail has for some keys, and the keys for which TiKV has to be asked.
+    fn take_from_tail(&self, keys: Vec<Vec<u8>>) -> Result<(Vec<Pair>, Vec<Vec<u8>>), StoreError> {
+        let mut by_height = BTreeMap::<_, Vec<_>>::new();
+        for key in keys {
+            by_height.entry(height_in(&key)).or_default().push(key);
+        }
+        let mut rows = Vec::new();
+        let mut others = Vec::new();
+        for (height, keys) in by_height {
+            match height.map_or(Ok(None), |height| self.tail.block(height))? {
+                Some(block) => {
+                    rows.extend(block.rows.into_iter().filter(|(key, _)| keys.contains(key)))
+                }
+                None => others.extend(keys),
+            }
+        }
+        Ok((rows, others))
+    }
+
+    /// The first pairs of a range within one block. A foreign value is an error.
     pub(super) fn scan(&self, range: Range<Vec<u8>>, limit: u32) -> Result<Vec<Pair>, StoreError> {
+        if let Some(block) =
+            height_in(&range.start).map_or(Ok(None), |height| self.tail.block(height))?
+        {
+            let rows = block.rows.into_iter().filter(|(key, _)| range.contains(key));
+            return Ok(rows.take(limit as usize).collect());
+        }
         let mut pairs = self.remote.scan(range, limit)?;
         for (key, value) in &mut pairs {
             self.verify(key, value)?;
@@ -155,8 +190,10 @@ impl AuthenticatedKeys {
         &self,
         keys: Vec<Vec<u8>>,
     ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
+        let (in_tail, keys) = self.take_from_tail(keys)?;
         let mut values = self.remote.get_many(keys)?;
         values.retain(|key, value| self.remove_mac(key, value));
+        values.extend(in_tail);
         Ok(values)
     }
 
@@ -267,7 +304,7 @@ impl AuthenticatedKeys {
 
     /// A readable form of a key: the letter of the family, and the rest in hexadecimal.
     pub(super) fn describe_key(&self, key: &[u8]) -> String {
-        // The two keys outside of the families, `TIP` and `WATERMARK`, are text that begins with `0`.
+        // The keys outside of the families, such as `TIP`, are text that begins with `0`.
         if key.is_ascii() && key.starts_with(b"0") {
             return format!("TiKV key {}{}", self.name, String::from_utf8_lossy(key));
         }

@@ -1,8 +1,8 @@
-//! The keys in TiKV: the tip, the watermark, and two families for blocks. Writing a block again is harmless, because
+//! The keys in TiKV: the tip, the watermark, the layout, and two families for blocks. Writing a block again is harmless, because
 //! its keys get the same content. An erasure writes a new *version* of the block under other keys ([`super::keyring`]).
 //!
 //! A *family* is all keys that begin with one letter: [`blocks`] has the content of the blocks, and [`ends`] the
-//! places of their transactions.
+//! places of their transactions. [`crate::paged`] has two more, `f` and `p`, which it authenticates itself.
 
 pub(super) mod blocks;
 pub(super) mod ends;
@@ -22,9 +22,18 @@ use self::ends::TransactionEnds;
 pub(super) const TIP: &[u8] = b"0tip";
 /// The watermark: the index has saved the blocks up to there, so a start does not check that TiKV has them.
 pub(super) const WATERMARK: &[u8] = b"0mark";
+/// A copy of the [layout](super::layout).
+pub(super) const LAYOUT: &[u8] = b"0layout";
 
 /// The first byte of the keys of each family.
 pub(super) const LETTERS: [u8; 2] = [blocks::LETTER, ends::LETTER];
+
+/// The height in a key of a block; `None` for any other key.
+pub(super) fn height_in(key: &[u8]) -> Option<Height> {
+    let (letter, rest) = key.split_first()?;
+    let height: &[u8; 8] = rest.first_chunk()?;
+    (LETTERS.contains(letter) && height[0] == 0).then(|| Height(u64::from_be_bytes(*height)))
+}
 
 /// All keys of a family.
 pub(super) fn family_range(letter: u8) -> Range<Vec<u8>> {

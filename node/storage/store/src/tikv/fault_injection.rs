@@ -7,7 +7,7 @@ use cairn_ledger::{genesis::Genesis, limits::BLOCK_BYTES_MAX};
 use cairn_tikv::{Pair, Space};
 
 use super::{
-    TikvStore,
+    CacheSize, Options, TikvStore,
     families::{TIP, blocks},
     remote::{RemoteKeys, TikvKeys, UpdateFn},
 };
@@ -77,7 +77,12 @@ impl TikvStore {
             directory,
             genesis,
             validator,
-            SMALL_LIMITS,
+            Options {
+                limits: SMALL_LIMITS,
+                cache: CacheSize::Unlimited,
+                always_waits: true,
+                ..Options::default()
+            },
             findings,
             with_faults,
         )

@@ -1,6 +1,6 @@
 //! What the [index](crate::index) needs of the store in TiKV, and how it is opened.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Tip},
@@ -14,6 +14,7 @@ use super::{
     authenticated::AuthenticatedKeys,
     batch::ReadAhead,
     families::{WATERMARK, Watermark},
+    mover::Mover,
     remote_blocks::RemoteBlocks,
 };
 use crate::{
@@ -23,6 +24,7 @@ use crate::{
         Index, IndexDirectory, KeptBlocks, Limits, Rebuild, StoredBlocks,
         conversion::{TikvTree, catch_panics, is_earlier_index},
     },
+    paged::Pager,
     rows::ParsedBlock,
 };
 
@@ -33,6 +35,7 @@ const REMEDY: &str = "only if other validators have the ledger, you may instead 
 pub(super) struct IndexedBlocks {
     pub(super) tikv: Arc<AuthenticatedKeys>,
     pub(super) blocks: Arc<RemoteBlocks>,
+    pub(super) mover: Arc<Mover>,
     pub(super) findings: Findings,
     /// The tip when the store was opened. Later blocks are read one by one.
     pub(super) tip_at_start: Height,
@@ -70,10 +73,9 @@ impl StoredBlocks for IndexedBlocks {
         self.tikv.keyring.pruned_to()
     }
 
-    /// Raises the watermark. An error is ignored: with a lower watermark, the next start only checks more blocks.
     fn on_index_saved(&self, height: Height, block: BlockId) {
         if height > Height(0) {
-            let _ = self.tikv.raise_watermark(Watermark { height, block });
+            self.mover.request_watermark(Watermark { height, block });
         }
     }
 }
@@ -111,23 +113,34 @@ impl KeptBlocks for BlocksUpToTip<'_> {
     }
 }
 
+/// The place of the index, without the means to read evicted pages or to rebuild it.
+pub(super) fn index_directory_in(directory: &Path, tikv: &AuthenticatedKeys) -> IndexDirectory {
+    let binding = tikv.binding();
+    IndexDirectory {
+        path: directory.join(INDEX_DIRECTORY),
+        label: binding.label,
+        backup: None,
+        remedy: REMEDY,
+        earlier_key: Some(binding.key),
+        pager: None,
+    }
+}
+
 /// Opens the index of these blocks. An index is unusable if it is damaged, or ahead of the tip after a
 /// rollback. If blocks are pruned, it is then rebuilt from the backup, and otherwise replaced by an empty index.
 pub(super) fn open_index(
     blocks: BlocksUpToTip<'_>,
     directory: &Directory,
+    pager: &Arc<Pager>,
     limits: Limits,
     findings: &Findings,
 ) -> Result<Index, StoreError> {
     let BlocksUpToTip { tikv, genesis, tip } = blocks;
-    let binding = tikv.binding();
     let pruned_to = tikv.keyring.pruned_to();
     let index_directory = IndexDirectory {
-        path: directory.join(INDEX_DIRECTORY),
-        label: binding.label,
         backup: directory.backup.clone(),
-        remedy: REMEDY,
-        earlier_key: Some(binding.key),
+        pager: Some(Arc::clone(pager)),
+        ..index_directory_in(directory.path(), tikv)
     };
     index_directory.resolve_drafts(tip.height)?;
     let open = || open_stored_index(&index_directory, blocks, limits, findings);

@@ -29,11 +29,12 @@ impl TikvStore {
         let tip = Tip::after(&last.header, state_root);
         let height = tip.height;
         let old_height = self.index.height();
-        let stored = StoredTip { tip, state, writer: self.committer.process };
+        let stored = StoredTip { tip, state, writer: self.mover.process };
         let _fetching = self.fetching.lock();
-        let mut commits = self.committer.commits.lock();
+        let _commits = self.committer.commits.lock();
         let rewriting = self.blocks.rewriting.lock();
         self.signals.retry(|| {
+            self.mover.move_through(old_height)?;
             // A crash or a rollback may have left keys above the tip. They must not be taken for the blocks of these
             // heights: a recovery of the federation may since have abandoned their branch.
             for letter in LETTERS {
@@ -46,7 +47,7 @@ impl TikvStore {
         })?;
         // The draft is finished first, so that a start which finds the new tip also finds the index for it.
         draft.finish()?;
-        self.signals.retry(|| self.committer.move_tip(&mut commits, &stored, Vec::new()))?;
+        self.signals.retry(|| self.mover.jump_to(&stored))?;
         self.index.take_draft(&last.header, stored.state)?;
         // TiKV still has the blocks up to `old_height`, but the new index counts them as absent, and an erasure
         // skips absent blocks. So they are indexed before the lock lets an erasure run.

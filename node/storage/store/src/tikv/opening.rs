@@ -1,65 +1,138 @@
 //! Opens the store: continues from the [selected tip](super::tip_selection), and reads the blocks that
 //! the index lacks.
 
-use std::{fs, sync::Arc};
+use std::{
+    fs,
+    path::Path,
+    sync::{Arc, atomic::Ordering::Relaxed},
+};
 
-use cairn_ledger::genesis::Genesis;
+use cairn_ledger::{genesis::Genesis, ids::Height};
 use parking_lot::Mutex;
 
 use super::{
-    DAMAGE_NOTE, DIVERGENCE_NOTE, KEYRING_FILE, SCRUB_POSITION_FILE, TikvStore,
+    DIVERGENCE_NOTE, KEYRING_FILE, Options, SCRUB_POSITION_FILE, TikvStore,
     authenticated::{AuthenticatedKeys, Secret},
-    commit::{CommitState, Committer},
+    background::Background,
+    commit::{Committer, needs_tikv},
     families::{WATERMARK, Watermark, blocks},
     indexing::{BlocksUpToTip, IndexedBlocks, open_index},
     keyring::{ENCRYPTED, Keyring},
+    layout::Layout,
+    mover::Mover,
     pinned::{self, PinFile},
     remote::{RemoteKeys, TikvKeys, all_keys},
     remote_blocks::RemoteBlocks,
     scrub::Scrub,
     signals::Signals,
     stored_tip::StoredTip,
+    stripes::StripedKeys,
     tip_selection::TipSelection,
 };
 use crate::{
-    Findings, Problem, StoreError,
+    Findings, Problem, StoreError, StoreReader,
     files::{Directory, exists, io_error},
-    index::{Head, Indexer, Limits},
+    index::{Head, Indexer},
+    paged::Pager,
     threads::Workers,
 };
 
-/// Logs keys that an earlier volume of the same validator left in TiKV. They are unused. It names at most two volumes:
-/// the first that sorts before `volume`, and the first after it.
+/// The prefixes of at most two other volumes of a validator: the first that sorts before `volume`, and the first after
+/// it.
+pub(super) fn other_volumes(
+    all_volumes: &TikvKeys,
+    volume: &str,
+) -> Result<Vec<String>, StoreError> {
+    let everything = all_keys();
+    let before_own = everything.start..format!("{volume}/").into_bytes();
+    // `0` is the byte after the slash.
+    let after_own = format!("{volume}0").into_bytes()..everything.end;
+    let mut prefixes = Vec::new();
+    for range in [before_own, after_own] {
+        for key in all_volumes.scan_keys(range, 1)? {
+            let other_volume = key.split(|byte| *byte == b'/').next().unwrap_or_default();
+            prefixes.push(format!(
+                "{}{}/",
+                all_volumes.name(),
+                String::from_utf8_lossy(other_volume)
+            ));
+        }
+    }
+    Ok(prefixes)
+}
+
+/// Logs keys that an earlier volume of the same validator left in TiKV. They are unused.
 pub(super) fn log_other_volumes(
     all_volumes: &TikvKeys,
     volume: &str,
     findings: &Findings,
 ) -> Result<(), StoreError> {
-    let everything = all_keys();
-    let before_own = everything.start..format!("{volume}/").into_bytes();
-    // `0` is the byte after the slash.
-    let after_own = format!("{volume}0").into_bytes()..everything.end;
-    for range in [before_own, after_own] {
-        for key in all_volumes.scan_keys(range, 1)? {
-            let other_volume = key.split(|byte| *byte == b'/').next().unwrap_or_default();
-            let prefix =
-                format!("{}{}/", all_volumes.name(), String::from_utf8_lossy(other_volume));
-            tracing::warn!(
-                target: "cairn_node::store::tikv::opening", prefix,
-                "keys of a volume that this validator had before: they may be removed"
-            );
-            findings.add(Problem::KeysOfEarlierVolume, prefix, "");
-        }
+    for prefix in other_volumes(all_volumes, volume)? {
+        tracing::warn!(
+            target: "cairn_node::store::tikv::opening", prefix,
+            "keys of a volume that this validator had before: they may be removed"
+        );
+        findings.add(Problem::KeysOfEarlierVolume, prefix, "");
     }
     Ok(())
+}
+
+/// The keys of a store and its pinned tip, before anything is written to TiKV.
+pub(super) struct ReadKeys {
+    pub(super) tikv: Arc<AuthenticatedKeys>,
+    pub(super) pinned: PinFile,
+    striped: Arc<StripedKeys>,
+}
+
+impl ReadKeys {
+    pub(super) fn open(
+        remote: Arc<dyn RemoteKeys>,
+        directory: &Path,
+        secret: &Secret,
+        genesis: &Genesis,
+        findings: &Findings,
+    ) -> Result<Self, StoreError> {
+        let striped = Arc::new(StripedKeys::new(remote));
+        let tikv = Arc::new(AuthenticatedKeys::new(
+            Arc::<StripedKeys>::clone(&striped),
+            secret,
+            Keyring::open(directory.join(KEYRING_FILE))?,
+            &genesis.chain(),
+            directory,
+            findings.clone(),
+        ));
+        Ok(Self { tikv, pinned: PinFile::open(directory.join(pinned::FILE))?, striped })
+    }
+
+    /// Blocks can be read afterwards.
+    pub(super) fn use_layout(&self, layout: Layout) {
+        self.striped.first.set(layout.first_striped).expect("a store has one layout");
+    }
+
+    pub(super) fn selection<'a>(
+        &'a self,
+        genesis: &'a Genesis,
+        findings: &'a Findings,
+    ) -> Result<TipSelection<'a>, StoreError> {
+        let value = self.tikv.get_one_authentic(WATERMARK)?;
+        // Without a valid watermark, the selection of the tip only checks more blocks.
+        let saved = value.and_then(|value| Watermark::decode(&value).ok()).unwrap_or_default();
+        let watermark = saved.height.max(self.tikv.keyring.pruned_to());
+        Ok(TipSelection { tikv: &self.tikv, genesis, watermark, findings })
+    }
 }
 
 /// The files and keys of a store, and the tip from which it continues.
 pub(super) struct OpenedKeys {
     genesis: Arc<Genesis>,
     tikv: Arc<AuthenticatedKeys>,
+    /// For the pages of files, which are not authenticated as rows are.
+    remote: Arc<dyn RemoteKeys>,
+    /// The tip after the tail.
     stored: StoredTip,
     pinned: PinFile,
+    layout: Layout,
+    secret: Secret,
     directory: Arc<Directory>,
 }
 
@@ -71,22 +144,20 @@ impl OpenedKeys {
         genesis: Arc<Genesis>,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let tikv = Arc::new(AuthenticatedKeys::new(
-            remote,
-            &secret,
-            Keyring::open(directory.join(KEYRING_FILE))?,
-            &genesis.chain(),
-            directory.join(DAMAGE_NOTE),
-            findings.clone(),
-        ));
-        let mut pinned = PinFile::open(directory.join(pinned::FILE))?;
-        tikv.keyring.create_if_missing(|| is_pinned_block_encrypted(&tikv, &pinned))?;
-        let value = tikv.get_one_authentic(WATERMARK)?;
-        // Without a valid watermark, the selection of the tip only checks more blocks.
-        let saved = value.and_then(|value| Watermark::decode(&value).ok()).unwrap_or_default();
-        let watermark = saved.height.max(tikv.keyring.pruned_to());
-        let selection = TipSelection { tikv: &tikv, genesis: &genesis, watermark, findings };
-        let stored = selection.claim(pinned.stored())?;
+        let keys =
+            ReadKeys::open(Arc::clone(&remote), directory.path(), &secret, &genesis, findings)?;
+        let layout = Layout::read_or_choose(&keys.tikv, directory.path(), keys.pinned.stored())?;
+        keys.use_layout(layout);
+        keys.tikv
+            .keyring
+            .create_if_missing(|| is_pinned_block_encrypted(&keys.tikv, &keys.pinned))?;
+        let selection = keys.selection(&genesis, findings)?;
+        let watermark = selection.watermark;
+        let stored = selection.claim(keys.pinned.stored())?;
+        let ReadKeys { tikv, mut pinned, .. } = keys;
+        // From here on, earlier versions refuse the directory.
+        layout.save(directory.path())?;
+        directory.restore_label(genesis.chain())?;
         // The selected tip is lower than the pinned tip if TiKV has lost blocks. Only here does the pin go back.
         if !pinned.stored().is_some_and(|pinned| pinned.has_same_block(&stored)) {
             pinned.pin(&stored)?;
@@ -97,7 +168,8 @@ impl OpenedKeys {
             let lowered = Watermark { height: stored.tip.height, block: stored.tip.block };
             tikv.update(WATERMARK, move |_| Ok(Some(lowered.encode())))?;
         }
-        Ok(Self { genesis, tikv, stored, pinned, directory })
+        let stored = tikv.tail.load(&stored)?;
+        Ok(Self { genesis, tikv, remote, stored, pinned, layout, secret, directory })
     }
 }
 
@@ -116,11 +188,11 @@ impl TikvStore {
     /// Brings the index up to the tip, and starts its thread.
     pub(super) fn start(
         opened: OpenedKeys,
-        limits: Limits,
+        options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         crate::pool::start();
-        let store = Self::assemble(opened, limits, findings)?;
+        let store = Self::assemble(opened, options, findings)?;
         let index = Arc::clone(&store.index);
         let all_blocks = u64::MAX;
         match store.signals.retry(|| index.catch_up(all_blocks)) {
@@ -134,19 +206,47 @@ impl TikvStore {
         store.workers.spawn("index", store.directory.path(), move || index.run())?;
         store.index.wait_for_repairs()?;
         store.scrub_after_damage(findings)?;
+        store.committer.needs_tikv.store(store.last_block_needed_tikv(), Relaxed);
         Ok(store)
+    }
+
+    fn last_block_needed_tikv(&self) -> bool {
+        let height = self.index.height();
+        match self.block(height) {
+            Ok(Some(block)) => needs_tikv(&block),
+            // The first commit decides it.
+            Ok(None) | Err(_) => {
+                height == Height(0) && self.blocks.genesis().validators().len() == 1
+            }
+        }
     }
 
     /// Opens the index, and creates the parts of the store. Each part refers only to earlier parts.
     fn assemble(
         opened: OpenedKeys,
-        limits: Limits,
+        options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let OpenedKeys { genesis, tikv, stored, pinned, directory } = opened;
+        let OpenedKeys { genesis, tikv, remote, stored, pinned, layout, secret, directory } =
+            opened;
         let StoredTip { tip, state, writer: process } = stored;
+        let limits = options.limits;
+        let mover = Arc::new(Mover::new(Arc::clone(&tikv), pinned, process));
+        let fenced = Arc::clone(&mover);
+        let cache_bytes = layout.cache_bytes(options.cache, directory.path());
+        let pager = Pager::new(
+            remote,
+            directory.path(),
+            cache_bytes,
+            Box::new(move || fenced.check_is_writer()),
+        );
+        // An index that is rebuilt below may be larger than the volume.
+        let background = Background::new(&mover, &pager);
+        if options.has_background {
+            background.start(directory.path())?;
+        }
         let stored_blocks = BlocksUpToTip { tikv: &tikv, genesis: &genesis, tip: &tip };
-        let index = open_index(stored_blocks, &directory, limits, findings)?;
+        let index = open_index(stored_blocks, &directory, &pager, limits, findings)?;
         let tip_at_start = tip.height;
         let head = Head { tip, header: None, state, index: Arc::new(index) };
         let blocks = Arc::new(RemoteBlocks::new(genesis, Arc::clone(&tikv)));
@@ -154,15 +254,18 @@ impl TikvStore {
         let indexed = IndexedBlocks {
             tikv: Arc::clone(&tikv),
             blocks: Arc::clone(&blocks),
+            mover: Arc::clone(&mover),
             findings: findings.clone(),
             tip_at_start,
             read_ahead: Mutex::default(),
         };
         let index = Arc::new(Indexer::new(head, Arc::new(indexed), limits, findings));
         let committer = Committer {
-            process,
-            commits: Mutex::new(CommitState { pinned, fatal_error: None, unanswered: Vec::new() }),
-            tikv: Arc::clone(&tikv),
+            commits: Mutex::default(),
+            mover: Arc::clone(&mover),
+            directory: directory.path().to_owned(),
+            always_waits: options.always_waits,
+            needs_tikv: false.into(),
             blocks: Arc::clone(&blocks),
             index: Arc::clone(&index),
         };
@@ -170,6 +273,8 @@ impl TikvStore {
             tikv: Arc::clone(&tikv),
             blocks: Arc::clone(&blocks),
             index: Arc::clone(&index),
+            mover: Arc::clone(&mover),
+            pager: Arc::clone(&pager),
             signals: Arc::clone(&signals),
             position_file: directory.join(SCRUB_POSITION_FILE),
             findings: findings.clone(),
@@ -180,6 +285,11 @@ impl TikvStore {
             index,
             fetching: Mutex::default(),
             committer,
+            mover,
+            pager,
+            layout,
+            secret,
+            background,
             scrub,
             signals,
             // `TikvStore::open_wrapped` sets it.

@@ -1,10 +1,10 @@
 //! The *pinned* tip: a copy of the tip on the validator's own volume. Whoever administers TiKV cannot write that
 //! volume, so a start detects a rollback of TiKV by comparing the two tips.
 //!
-//! A commit only moves the pinned tip forwards. A start moves it back if TiKV has lost or damaged blocks that this tip
+//! A running store only moves the pinned tip forwards. A start moves it back if TiKV has lost or damaged blocks that this tip
 //! needs: [`super::tip_selection`] then logs an error and selects an earlier tip, and peers supply the later blocks.
 //!
-//! The pin is one file with two slots, which are written in turn and synced at each commit. If a crash interrupts a
+//! The pin is one file with two slots, which are written in turn and synced at each move. If a crash interrupts a
 //! write, the checksum of that slot is wrong, and the other slot counts. Tips that are too large for these slots use a
 //! second pair; the intact slot with the most writes counts.
 
@@ -66,22 +66,38 @@ impl PinFile {
         self.newest.as_ref().map(|slot| &slot.stored)
     }
 
+    /// The content of a new file with the same tip.
+    pub(super) fn encode_copy(&self) -> Vec<u8> {
+        let mut file = vec![0; 2 * SLOT_BYTES];
+        if let Some(stored) = self.stored() {
+            let slot = encode(0, stored);
+            let offset = offset_of(0, &slot);
+            file.resize(file.len().max(offset + slot.len()), 0);
+            file[offset..][..slot.len()].copy_from_slice(&slot);
+        }
+        file
+    }
+
     /// Pins a tip. It is durable when this returns.
     pub(super) fn pin(&mut self, stored: &StoredTip) -> Result<(), StoreError> {
         let writes = self.newest.as_ref().map_or(0, |slot| slot.writes) + 1;
         let slot = encode(writes, stored);
-        let parity = (writes % 2) as usize;
-        let offset = if slot.len() <= SLOT_BYTES {
-            parity * SLOT_BYTES
-        } else {
-            2 * SLOT_BYTES + parity * LARGE_SLOT_BYTES
-        };
+        let offset = offset_of(writes, &slot);
         self.file
             .write_all_at(&slot, offset as u64)
             .and_then(|()| self.file.sync_data())
             .map_err(io_error("pinning the tip in", &self.path))?;
         self.newest = Some(PinSlot { writes, stored: stored.clone() });
         Ok(())
+    }
+}
+
+fn offset_of(writes: u64, slot: &[u8]) -> usize {
+    let parity = (writes % 2) as usize;
+    if slot.len() <= SLOT_BYTES {
+        parity * SLOT_BYTES
+    } else {
+        2 * SLOT_BYTES + parity * LARGE_SLOT_BYTES
     }
 }
 

@@ -18,11 +18,11 @@ const KEYS_PER_REMOVAL: u32 = 256;
 
 /// Computes the new value of a key from its current value; `None` leaves it unchanged. It is called
 /// again if the key changed in the meantime.
-pub(super) type UpdateFn =
+pub(crate) type UpdateFn =
     Arc<dyn Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>, StoreError> + Send + Sync>;
 
 /// The keys of a validator below a prefix, which is added and removed internally.
-pub(super) trait RemoteKeys: Send + Sync + 'static {
+pub(crate) trait RemoteKeys: Send + Sync + 'static {
     /// The prefix of the keys. Messages name it, and `AuthenticatedKeys::new` derives the MAC key from it, so another
     /// spelling would make all stored rows foreign.
     fn name(&self) -> String;
@@ -76,7 +76,7 @@ pub(super) fn all_keys() -> Range<Vec<u8>> {
 }
 
 /// Removes the keys of a range.
-pub(super) fn remove_range(
+pub(crate) fn remove_range(
     remote: &dyn RemoteKeys,
     mut range: Range<Vec<u8>>,
 ) -> Result<(), StoreError> {

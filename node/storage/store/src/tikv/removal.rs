@@ -6,6 +6,8 @@
 //! unreadable. Blocks of protocols 1 and 2 are committed without encryption ([`is_committed_in_clear`]), so their first
 //! version can only be deleted.
 
+use std::collections::BTreeSet;
+
 use cairn_ledger::{block::Block, ids::Height};
 
 use super::{
@@ -13,6 +15,7 @@ use super::{
     families::{LETTERS, blocks, ends, range_of_heights},
     keyring::is_committed_in_clear,
     remote::{RemoteKeys, all_keys, remove_range},
+    stripes::{in_stripe, stripe_of},
 };
 use crate::{StoreError, StoreReader, erased::apply_edit};
 
@@ -25,6 +28,8 @@ impl TikvStore {
         heights: &[Height],
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<(), StoreError> {
+        // A block of the tail would reach TiKV in its earlier form.
+        self.mover.move_through(heights.iter().copied().max().unwrap_or_default())?;
         let mut first_damage = None;
         for group in heights.chunks(BLOCKS_PER_KEY_CHANGE) {
             let damage = self.erase_group(group, edit)?;
@@ -80,6 +85,8 @@ impl TikvStore {
             headers.push(stored.header);
         }
         self.blocks.switch_keys(&new_keys)?;
+        // A newer process has versions of its own.
+        self.mover.check_is_writer()?;
         // Also for unchanged blocks, because an earlier erasure may have ended before this deletion.
         for header in &headers {
             self.delete_other_versions(header.height)?;
@@ -116,8 +123,13 @@ impl TikvStore {
             let in_volume = |key: &[u8]| [volume, b"/", key].concat();
             let is_own_volume = self.tikv.name().as_bytes().ends_with(&in_volume(b""));
             if !is_own_volume {
-                for range in heights.iter().copied().map(blocks::range) {
-                    remove_range(all_volumes, in_volume(&range.start)..in_volume(&range.end))?;
+                for &height in heights {
+                    let range = blocks::range(height);
+                    // Only that volume knows which of its blocks have a stripe.
+                    for stripe in BTreeSet::from([0, stripe_of(height)]) {
+                        let stored = |key| in_volume(&in_stripe(key, stripe));
+                        remove_range(all_volumes, stored(&range.start)..stored(&range.end))?;
+                    }
                 }
             }
             // `0` is the byte after the slash.
@@ -132,6 +144,8 @@ impl TikvStore {
         let to = to.min(Height(self.index.height().0.saturating_sub(1)));
         if to > self.pruned_to() {
             let _fetching = self.fetching.lock();
+            // The tip in TiKV needs a kept block too.
+            self.mover.move_through(to.next())?;
             self.index.prepare_pruning(to)?;
             let _rewriting = self.blocks.rewriting.lock();
             self.blocks.destroy_keys_through(to)?;
@@ -149,6 +163,10 @@ impl TikvStore {
         }
         let deleted_to = *self.deleted_to.lock();
         let pruned_to = self.pruned_to();
+        if pruned_to <= deleted_to {
+            return Ok(());
+        }
+        self.mover.check_is_writer()?;
         for letter in LETTERS {
             self.tikv
                 .remove_range(range_of_heights(letter, deleted_to.next()..pruned_to.next()))?;

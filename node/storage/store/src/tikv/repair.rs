@@ -23,6 +23,7 @@ impl TikvStore {
         if !fits {
             return Err(report_fork(header.height));
         }
+        self.mover.move_through(header.height)?;
         self.scrub.repair(block)
     }
 

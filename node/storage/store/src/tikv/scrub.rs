@@ -29,10 +29,13 @@ use super::{
     backfill::{absent_after, last_in_sequence},
     batch::next_heights,
     families::{self, LETTERS, range_of_heights},
+    mover::Mover,
     remote_blocks::RemoteBlocks,
     signals::Signals,
 };
-use crate::{DamageCounts, Findings, Problem, Rows, StoreError, files::corrupt, index::Indexer};
+use crate::{
+    DamageCounts, Findings, Problem, Rows, StoreError, files::corrupt, index::Indexer, paged::Pager,
+};
 
 /// The number of blocks after a damaged block that a step reads while they are damaged too.
 const DAMAGED_PER_STEP_MAX: u64 = 64;
@@ -96,7 +99,7 @@ struct ChainState {
 /// A pass over all blocks.
 pub(super) struct Pass {
     next: Height,
-    /// The tip when the pass began or was resumed.
+    /// The tip in TiKV when the pass began or was resumed.
     last: Height,
     /// `None` from the first block on that is pruned, missing or wrong, or that the index cannot confirm. The later
     /// states cannot be computed then.
@@ -138,6 +141,8 @@ pub(super) struct Scrub {
     pub(super) tikv: Arc<AuthenticatedKeys>,
     pub(super) blocks: Arc<RemoteBlocks>,
     pub(super) index: Arc<Indexer>,
+    pub(super) mover: Arc<Mover>,
+    pub(super) pager: Arc<Pager>,
     pub(super) signals: Arc<Signals>,
     pub(super) findings: Findings,
     /// The file with the position of the pass in the background.
@@ -148,7 +153,8 @@ impl Scrub {
     /// Verifies everything at once, without pauses. A caller waits for it, so it goes on during an orderly stop of
     /// the store, and ends early only if the store is interrupted or dropped.
     pub(super) fn run(&self) -> Result<ScrubReport, StoreError> {
-        self.index.scrub(&Pace::at_once());
+        self.signals.retry(|| self.mover.move_through(self.index.height()))?;
+        self.check_files(&Pace::at_once());
         // The pass cannot compare an index that is being rebuilt.
         self.index.wait_for_repairs()?;
         let mut pass = self.new_pass();
@@ -164,6 +170,14 @@ impl Scrub {
         Ok(pass.report)
     }
 
+    /// Checks the files of the index, and the pages that were uploaded of any file.
+    fn check_files(&self, pace: &Pace<'_>) {
+        self.index.scrub(pace);
+        self.pager.forget_copies();
+        // Ignore errors: pages are checked again before they leave the volume.
+        let _ = self.pager.scrub(pace);
+    }
+
     fn new_pass(&self) -> Pass {
         // From protocol 4 on, the state also covers the earlier blocks, its *past*. A pass always computes it, and
         // accepts a root with or without it.
@@ -171,9 +185,11 @@ impl Scrub {
         // The first block names the id of the chain as its parent.
         let at_genesis = ChainState { parent: BlockId(self.blocks.genesis().chain().0), state };
         let pruned = self.tikv.keyring.pruned_to();
+        // The height is read before the tail, which gets each block earlier.
+        let height = self.index.height();
         Pass {
             next: pruned.next(),
-            last: self.index.height(),
+            last: self.tikv.tail.first().map_or(height, |first| height.min(Height(first.0 - 1))),
             chain_state: (pruned == Height(0)).then_some(at_genesis),
             began_ms: clock::unix_ms(),
             is_index_checked: false,

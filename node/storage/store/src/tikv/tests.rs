@@ -36,6 +36,10 @@ use crate::{
 
 const LIMITS: Limits = Limits { flush_weight: 40, weight_max: 80, chunk_bytes: 1 << 20 };
 
+fn options() -> Options {
+    Options { limits: LIMITS, ..Options::default() }
+}
+
 fn open(
     memory_keys: &Arc<MemoryKeys>,
     directory: &Path,
@@ -47,7 +51,7 @@ fn open(
     let remote = Arc::<MemoryKeys>::clone(memory_keys);
     TikvStore::start(
         OpenedKeys::open(remote, held.into(), secret, Arc::clone(genesis), &findings)?,
-        LIMITS,
+        options(),
         &findings,
     )
 }

@@ -3,7 +3,7 @@
 //! There is one tip in TiKV, and the pinned tip on the validator's own volume. After a crash during the write of a
 //! block, the tip in TiKV is one block ahead, and that block may be incomplete: the pinned tip counts. A tip in TiKV
 //! that is further ahead counts if its blocks exist, because a commit of several blocks writes them before the tip (see
-//! [`super::commit`]). If TiKV was restored to an earlier state, the pinned tip counts if its block still exists;
+//! [`super::mover`]). If TiKV was restored to an earlier state, the pinned tip counts if its block still exists;
 //! otherwise the validator continues from the earlier tip. In each case the chain fetches the missing blocks from
 //! peers: certificates prove them, and the journal prevents a second signature.
 
@@ -12,8 +12,8 @@ use std::sync::Arc;
 use cairn_ledger::{genesis::Genesis, ids::Height};
 
 use super::{
-    authenticated::AuthenticatedKeys, batch::ReadAhead, commit::other_writer_error, families::TIP,
-    keyring::REJOIN_ADVICE, stored_tip::StoredTip,
+    authenticated::AuthenticatedKeys, batch::ReadAhead, families::TIP, keyring::REJOIN_ADVICE,
+    mover::other_writer_error, stored_tip::StoredTip,
 };
 use crate::{Findings, Problem, StoreError};
 
@@ -35,8 +35,7 @@ impl TipSelection<'_> {
     pub(super) fn claim(&self, pinned: Option<&StoredTip>) -> Result<StoredTip, StoreError> {
         let mut attempts = 1;
         loop {
-            let value = self.tikv.get_one_authentic(TIP)?;
-            let in_tikv = value.and_then(|value| StoredTip::decode(&value).ok());
+            let in_tikv = self.read_tip()?;
             let selected = self.select(in_tikv.as_ref(), pinned)?;
             let claimed = StoredTip { writer: cairn_base::clock::random(), ..selected };
             match self.compare_and_set(in_tikv, claimed.clone()) {
@@ -46,6 +45,15 @@ impl TipSelection<'_> {
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// The tip that [`Self::claim`] would select.
+    pub(super) fn peek(&self, pinned: Option<&StoredTip>) -> Result<StoredTip, StoreError> {
+        self.select(self.read_tip()?.as_ref(), pinned)
+    }
+
+    fn read_tip(&self) -> Result<Option<StoredTip>, StoreError> {
+        Ok(self.tikv.get_one_authentic(TIP)?.and_then(|value| StoredTip::decode(&value).ok()))
     }
 
     fn compare_and_set(

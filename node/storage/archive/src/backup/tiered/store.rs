@@ -11,7 +11,7 @@ use cairn_ledger::{
 use cairn_store::{
     AssetRange, BlockTree, Located, Maintenance, OwnedOutput, OwnerRange, Rows, Snapshots, Spent,
     Store, StoreError, StoreReader, StoreStatus, StoreWriter, TipAndState, UnspentList,
-    UnspentPart, UnspentRange, forward,
+    UnspentPart, UnspentRange, forward, paged::Pager,
 };
 use tokio::sync::watch;
 
@@ -112,6 +112,7 @@ impl StoreReader for TieredStore {
         fn view(reads: &Reads) -> Result<View, StoreError>;
         fn view_if_cached(reads: &Reads) -> Option<View>;
         fn unavailable_because() -> Option<String>;
+        fn pager() -> Option<Arc<Pager>>;
     }
 
     from_index! {

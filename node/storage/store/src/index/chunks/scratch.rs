@@ -43,7 +43,12 @@ pub(super) struct Scratch {
 }
 
 impl Scratch {
-    pub(super) fn read(&self, file: &File, bytes: &mut [u8], at: u64) -> std::io::Result<()> {
+    pub(super) fn read(
+        &self,
+        file: &impl FileExt,
+        bytes: &mut [u8],
+        at: u64,
+    ) -> std::io::Result<()> {
         if self.is_cancelled.load(Relaxed) {
             return Err(std::io::Error::other("the store is closed"));
         }

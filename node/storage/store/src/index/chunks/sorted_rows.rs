@@ -11,7 +11,7 @@
 
 use std::{
     collections::HashMap,
-    io::{self, BufReader, Read},
+    io::{BufReader, Read},
     iter::Peekable,
     mem,
     ops::{Range, RangeInclusive},
@@ -77,7 +77,8 @@ impl SortedRows {
         drop(tables);
 
         let path = index.directory.path.join(ROWS);
-        let flushed = FlushedRows { index, scratch, offsets: 0..end - unflushed.len() as u64 };
+        let read = |bytes: &mut [u8], at| scratch.read(&index.rows, bytes, at);
+        let flushed = row::FileRange { offsets: 0..end - unflushed.len() as u64, read };
         let rows = BufReader::with_capacity(scratch.limits.read_bytes, flushed);
         let mut sort = Sort::new(scratch);
         let mut buffer = Vec::new();
@@ -160,23 +161,6 @@ fn add_record(chunk: &mut ChunkRows, record: &[u8]) -> Result<(), DecodeError> {
         chunk.add_transaction(place, &row);
     }
     Ok(())
-}
-
-/// Reads the file of the rows, without a lock, because its rows never change.
-struct FlushedRows<'a> {
-    index: &'a Index,
-    scratch: &'a Scratch,
-    offsets: Range<u64>,
-}
-
-impl Read for FlushedRows<'_> {
-    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        let length = (self.offsets.end - self.offsets.start).min(bytes.len() as u64);
-        let bytes = &mut bytes[..length as usize];
-        self.scratch.read(&self.index.rows, bytes, self.offsets.start)?;
-        self.offsets.start += length;
-        Ok(bytes.len())
-    }
 }
 
 /// Finds the positions of rows, for ascending keys of ids.

@@ -1,7 +1,5 @@
 //! Reads a run and its summary from the disk, and compares them with their checksums.
 
-use cairn_base::files::open_uncached;
-
 use super::{
     Guide, Run, footer,
     page::PAGE_BYTES,
@@ -22,8 +20,8 @@ impl Run {
         has_read: &dyn Fn(u64, u64) -> bool,
     ) -> Result<(), StoreError> {
         // The file is opened again, because it may have been removed or replaced.
-        let file = open_uncached(&self.path).map_err(read_error(&self.path, 0))?;
-        let run = Self { file: file.into(), ..self.without_loaded() };
+        let file = self.file.uncached(&self.path).map_err(read_error(&self.path, 0))?;
+        let run = Self { file, ..self.without_loaded() };
         // The read of a page verifies its checksum. No entry is needed, and these bounds end the decoding early.
         let few_entries = position_bounds(0, 0..=0);
         let mut pages = Pages::scan(first_page..self.info.pages);
@@ -39,17 +37,21 @@ impl Run {
         if footer.map_err(read_error(&self.path, self.info.footer_at()))?
             && !self.needs_summary()
             && let Guide::Summary(summary) = &self.guide
-            && !self.is_summary_intact(&has_read)
+            && !self.is_summary_intact(summary, &has_read)
         {
             summary.note_damage();
         }
         Ok(())
     }
 
-    fn is_summary_intact(&self, has_read: &dyn Fn(u64) -> bool) -> bool {
-        // This drops the file from the page cache. A missing file is found below.
-        let _ = open_uncached(&self.summary_path());
-        let Some((_, summary)) = Summary::open(&self.path, self.info, self.seed()) else {
+    fn is_summary_intact(&self, summary: &Summary, has_read: &dyn Fn(u64) -> bool) -> bool {
+        let Some(file) = summary.file() else { return false };
+        // A new volume is still fetching it, which checks each page.
+        if file.evicted_bytes() > 0 {
+            return true;
+        }
+        let open = |file| Summary::open(file, self.info, self.seed());
+        let Some((_, summary)) = file.uncached(&self.summary_path()).ok().and_then(open) else {
             return false;
         };
         let mut groups = (0..summary.groups()).take_while(|_| has_read(GROUP_BYTES));

@@ -5,7 +5,7 @@
 //! footer = for each family: entries ‖ pages ‖ (first key ‖ first position)* ‖ words ‖ filter      each a u64
 //! ```
 
-use std::{fs::File, io, ops::Range};
+use std::{io, ops::Range};
 
 use cairn_ledger::encoding::Writer;
 use xxhash_rust::xxh3::Xxh3;
@@ -14,10 +14,12 @@ use super::{
     RunInfo, Section,
     fence::{self, Fence},
 };
-use crate::index::{
-    entry::{Bounds, Family},
-    file::{Wait, read_at},
-    filter::{self, Word},
+use crate::{
+    index::{
+        entry::{Bounds, Family},
+        filter::{self, Word},
+    },
+    paged::{PagedFile, Wait},
 };
 
 /// A footer is read in pieces of this size.
@@ -62,7 +64,7 @@ pub(super) fn after_fences(filter: &[Word]) -> Vec<u8> {
 /// Reads a footer, and compares it with its checksum. Of a family's fences it keeps one in `step`, and its filter only
 /// if that is 1.
 pub(super) fn read(
-    file: &File,
+    file: &PagedFile,
     info: RunInfo,
     salt: u64,
     step: impl Fn(Family) -> u64,
@@ -84,7 +86,7 @@ pub(super) fn read(
 
 /// Compares a footer with its checksum. Returns false if `has_read`, which gets the size of each read, ends it early.
 pub(super) fn check(
-    file: &File,
+    file: &PagedFile,
     info: RunInfo,
     salt: u64,
     has_read: &dyn Fn(u64) -> bool,
@@ -99,7 +101,7 @@ pub(super) fn check(
 }
 
 struct FooterReader<'a> {
-    file: &'a File,
+    file: &'a PagedFile,
     info: RunInfo,
     at: u64,
     hasher: Xxh3,
@@ -110,7 +112,7 @@ fn mismatch() -> io::Error {
 }
 
 impl<'a> FooterReader<'a> {
-    fn new(file: &'a File, info: RunInfo, salt: u64) -> Self {
+    fn new(file: &'a PagedFile, info: RunInfo, salt: u64) -> Self {
         Self { file, info, at: info.footer_at(), hasher: Xxh3::with_seed(salt) }
     }
 
@@ -119,7 +121,7 @@ impl<'a> FooterReader<'a> {
             return Err(mismatch());
         }
         let mut bytes = vec![0; length as usize];
-        read_at(self.file, &mut bytes, self.at, Wait::Allowed)?;
+        self.file.read(&mut bytes, self.at, Wait::Allowed)?;
         self.hasher.update(&bytes);
         self.at += length;
         Ok(bytes)

@@ -8,10 +8,8 @@ use super::{
 };
 use crate::{
     StoreError,
-    index::{
-        entry::{Bounds, Entries, Entry, Family},
-        file::Wait,
-    },
+    index::entry::{Bounds, Entries, Entry, Family},
+    paged::Wait,
 };
 
 /// The most pages in one read.

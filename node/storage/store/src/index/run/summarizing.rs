@@ -1,5 +1,7 @@
 //! Makes the summary of a run that an earlier version has written, or whose summary is lost.
 
+use std::sync::Arc;
+
 use super::{
     Guide, Run, Section,
     scan::{PAGES_TOGETHER, Pages},
@@ -12,12 +14,19 @@ use crate::{
         entry::{key_bounds, mix},
         writing::cut_short,
     },
+    paged::Pager,
 };
 
 impl Run {
     /// Makes the file for a new summary.
-    pub(in crate::index) fn begin_summary(&self) -> Result<UnwrittenSummary<'_>, StoreError> {
-        Ok(UnwrittenSummary { run: self, writer: SummaryWriter::create(&self.path, self.seed())? })
+    pub(in crate::index) fn begin_summary(
+        &self,
+        pager: Option<&Arc<Pager>>,
+    ) -> Result<UnwrittenSummary<'_>, StoreError> {
+        Ok(UnwrittenSummary {
+            run: self,
+            writer: SummaryWriter::create(&self.path, pager, self.seed())?,
+        })
     }
 }
 

@@ -13,7 +13,6 @@
 //! ```
 
 use std::{
-    fs::File,
     io,
     ops::Range,
     path::{Path, PathBuf},
@@ -34,12 +33,12 @@ use super::{
 };
 use crate::{
     StoreError,
-    files::{io_error, remove_if_there},
+    files::io_error,
     index::{
         entry::{Bounds, Family, SortKey},
-        file::{Wait, read_at},
         filter,
     },
+    paged::{PagedFile, Pager, Residence, Wait, is_unreachable},
 };
 
 const TAG: &[u8] = b"cairn/summary/1";
@@ -97,7 +96,7 @@ impl FamilyParts {
 #[derive(Debug)]
 struct SummaryFile {
     /// `None` if it is missing.
-    file: Option<File>,
+    file: Option<PagedFile>,
     /// The seed of its checksums.
     seed: u64,
     families: Vec<FamilyParts>,
@@ -113,7 +112,7 @@ pub(super) struct Summary {
 }
 
 impl Summary {
-    fn new(file: Option<File>, seed: u64, families: Vec<FamilyParts>) -> Self {
+    fn new(file: Option<PagedFile>, seed: u64, families: Vec<FamilyParts>) -> Self {
         let shared = SummaryFile { file, seed, families, is_damaged: AtomicBool::new(false) };
         Self { shared: Arc::new(shared), loaded: Vec::new() }
     }
@@ -126,22 +125,21 @@ impl Summary {
         Self::new(None, 0, FamilyParts::of_all(sections, fences))
     }
 
-    pub(super) fn has_file(&self) -> bool {
-        self.shared.file.is_some()
+    pub(super) fn file(&self) -> Option<&PagedFile> {
+        self.shared.file.as_ref()
     }
 
-    /// Reads the head. `None` if the file is missing or damaged, or is that of another run.
-    pub(super) fn open(run: &Path, info: RunInfo, seed: u64) -> Option<(Vec<Section>, Self)> {
-        let file = File::open(path_beside(run)).ok()?;
+    /// Reads the head. `None` if the file is damaged, or is that of another run.
+    pub(super) fn open(file: PagedFile, info: RunInfo, seed: u64) -> Option<(Vec<Section>, Self)> {
         let mut end = [[0; 8]; 2];
-        let end_at = file.metadata().ok()?.len().checked_sub(size_of_val(&end) as u64)?;
-        read_at(&file, end.as_flattened_mut(), end_at, Wait::Allowed).ok()?;
+        let end_at = file.length().ok()?.checked_sub(size_of_val(&end) as u64)?;
+        file.read(end.as_flattened_mut(), end_at, Wait::Allowed).ok()?;
         let [length, hash] = end.map(u64::from_be_bytes);
         // A damaged length must not cause a large allocation: a head has less than a fence for each page.
         let length_max = PART_BYTES as u64 + info.pages * size_of::<Fence>() as u64;
         let head_at = end_at.checked_sub(length).filter(|_| length <= length_max)?;
         let mut head = vec![0; length as usize];
-        read_at(&file, &mut head, head_at, Wait::Allowed).ok()?;
+        file.read(&mut head, head_at, Wait::Allowed).ok()?;
         let mut reader = Reader::new("head of a summary", head.strip_prefix(TAG)?);
         if xxh3_64_with_seed(&head, seed) != hash || reader.u64().ok()? != info.checksum {
             return None;
@@ -161,7 +159,7 @@ impl Summary {
     /// The pages of a family that may have entries within bounds. `hash` is that of their only key, if they have one.
     ///
     /// # Errors
-    /// Only with [`Wait::Never`].
+    /// Only with [`Wait::Never`], or while TiKV does not answer.
     pub(super) fn pages(
         &self,
         family: Family,
@@ -213,7 +211,7 @@ impl Summary {
         let mut part = [[0; PART_BYTES]];
         match self.read(number, &mut part, wait) {
             Ok(()) => Ok(search(&part[0])),
-            Err(error) if wait == Wait::Never => Err(error),
+            Err(error) if wait == Wait::Never || is_unreachable(&error) => Err(error),
             Err(_) => Ok(covered),
         }
     }
@@ -222,13 +220,13 @@ impl Summary {
     fn read(&self, first: usize, parts: &mut [Part], wait: Wait) -> io::Result<()> {
         let SummaryFile { file, seed, .. } = &*self.shared;
         let file = file.as_ref().ok_or(io::ErrorKind::NotFound)?;
-        let read = read_at(file, parts.as_flattened_mut(), (first * PART_BYTES) as u64, wait);
+        let read = file.read(parts.as_flattened_mut(), (first * PART_BYTES) as u64, wait);
         let is_intact = |(number, part): (u64, &Part)| part[..4] == checksum(*seed, number, part);
         let checked = read.and_then(|()| {
             let are_intact = (first as u64..).zip(parts.iter()).all(is_intact);
             if are_intact { Ok(()) } else { Err(io::ErrorKind::InvalidData.into()) }
         });
-        if checked.is_err() && wait == Wait::Allowed {
+        if wait == Wait::Allowed && checked.as_ref().is_err_and(|error| !is_unreachable(error)) {
             self.note_damage();
         }
         checked
@@ -303,7 +301,8 @@ impl Summary {
         head.extend(
             [head.len() as u64, xxh3_64_with_seed(&head, *seed)].map(u64::to_be_bytes).concat(),
         );
-        crate::index::write_synced(file, &head, self.part_bytes())
+        crate::index::write_synced(file.local(), &head, self.part_bytes())?;
+        file.finish_to(self.part_bytes() + head.len() as u64)
     }
 }
 
@@ -323,11 +322,15 @@ pub(super) struct SummaryWriter {
 }
 
 impl SummaryWriter {
-    pub(super) fn create(run: &Path, seed: u64) -> Result<Self, StoreError> {
+    pub(super) fn create(
+        run: &Path,
+        pager: Option<&Arc<Pager>>,
+        seed: u64,
+    ) -> Result<Self, StoreError> {
         let path = path_beside(run);
         // Reads may go on in the earlier file.
-        remove_if_there(&path)?;
-        let file = Appender::create(&path).map_err(io_error("making", &path))?;
+        let file =
+            Appender::create(&path, pager, Residence::Kept).map_err(io_error("making", &path))?;
         Ok(Self { file, seed, families: Vec::new(), current: FamilyParts::default(), part: None })
     }
 

@@ -1,12 +1,12 @@
 //! Writes a run, and the summary of a large one.
 
 use std::{
-    fs::File,
     io, mem,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
+use cairn_base::files::{RESERVE_BYTES, check_room};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::{
@@ -25,19 +25,33 @@ use crate::{
         filter, write_synced,
         writing::cut_short,
     },
+    paged::{PagedFile, Pager, Residence},
 };
 
 /// A new file, which is written and synced in pieces.
 pub(super) struct Appender {
-    file: File,
+    file: PagedFile,
+    pager: Option<Arc<Pager>>,
+    /// For a file that may be given up: the directory whose disk must keep its reserve.
+    reserve_in: Option<PathBuf>,
     written: u64,
     unwritten: Vec<u8>,
 }
 
 impl Appender {
-    pub(super) fn create(path: &Path) -> io::Result<Self> {
-        let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
-        Ok(Self { file, written: 0, unwritten: Vec::new() })
+    pub(super) fn create(
+        path: &Path,
+        pager: Option<&Arc<Pager>>,
+        residence: Residence,
+    ) -> io::Result<Self> {
+        let file = PagedFile::create(path, pager, residence)?;
+        Ok(Self {
+            file,
+            pager: pager.cloned(),
+            reserve_in: None,
+            written: 0,
+            unwritten: Vec::new(),
+        })
     }
 
     pub(super) fn length(&self) -> u64 {
@@ -50,13 +64,19 @@ impl Appender {
     }
 
     fn write(&mut self) -> io::Result<()> {
-        write_synced(&self.file, &self.unwritten, self.written)?;
+        if let Some(pager) = &self.pager {
+            pager.make_room();
+        }
+        if let Some(directory) = &self.reserve_in {
+            check_room(directory, RESERVE_BYTES)?;
+        }
+        write_synced(self.file.local(), &self.unwritten, self.written)?;
         self.written = self.length();
         self.unwritten.clear();
-        Ok(())
+        self.file.finish_to(self.written)
     }
 
-    pub(super) fn finish(mut self) -> io::Result<File> {
+    pub(super) fn finish(mut self) -> io::Result<PagedFile> {
         self.write()?;
         Ok(self.file)
     }
@@ -84,14 +104,18 @@ impl RunWriter {
     /// Begins a run. It gets a summary if the runs that are merged into it have many pages together.
     pub(in crate::index) fn create(
         directory: &Path,
+        pager: Option<&Arc<Pager>>,
         number: u64,
         salt: u64,
         merged: &[Arc<Run>],
     ) -> Result<Self, StoreError> {
         let path = path_of(directory, number);
-        let file = Appender::create(&path).map_err(io_error("making", &path))?;
+        let file = Appender::create(&path, pager, Residence::Evictable);
+        let mut file = file.map_err(io_error("making", &path))?;
+        // A merge may have begun without room for its result, and TiKV may stop taking the pages.
+        file.reserve_in = (!merged.is_empty()).then(|| directory.to_owned());
         let guide = if merged.iter().map(|run| run.info.pages).sum::<u64>() > *LARGE_PAGES {
-            GuideWriter::Summary(SummaryWriter::create(&path, seed_of(number, salt))?)
+            GuideWriter::Summary(SummaryWriter::create(&path, pager, seed_of(number, salt))?)
         } else {
             GuideWriter::Footer(Vec::new())
         };
@@ -196,7 +220,7 @@ impl RunWriter {
             }
         }
         let info = RunInfo { number, bytes: file.length(), pages, checksum: hasher.digest() };
-        let file = Arc::new(file.finish().map_err(&failed)?);
+        let file = file.finish().map_err(&failed)?;
         if let Guide::Summary(summary) = &guide {
             summary.write_head(&sections, info.checksum).map_err(&failed)?;
         }

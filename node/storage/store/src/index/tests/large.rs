@@ -4,12 +4,13 @@ use std::sync::atomic::AtomicUsize;
 
 use parking_lot::Condvar;
 
-use super::{disk::ColdDisk, *};
+use super::*;
 use crate::index::{
     entry::{FORWARDS, Family, key_bounds},
     run::GROUP_BYTES,
     writing::MergeBelow,
 };
+use crate::paged::cold_disk::ColdDisk;
 
 const PLENTY: u64 = u64::MAX;
 /// The number of transfers whose reads are counted.
@@ -220,7 +221,7 @@ fn a_footer_that_does_not_fit_is_not_kept_while_its_summary_is_missing() {
     let (model, index) = with_large_runs(&scratch, &[800]);
     let whole = Arc::clone(&index.tables.read().runs[0]);
     fs::remove_file(whole.summary_path()).unwrap();
-    let run = Run::open_within(&index.directory.path, whole.info, index.salt, 100).unwrap();
+    let run = Run::open_within(&index.directory.path, None, whole.info, index.salt, 100).unwrap();
     assert_eq!(run.guide_size().fixed_bytes, whole.guide_size().fixed_bytes);
     index.tables.write().runs = vec![Arc::new(run)];
     load(&index, PLENTY);

@@ -127,11 +127,13 @@ impl Index {
     ) -> Result<UnspentPart, StoreError> {
         let next = if entries.len() == range.most { entries.last().map(place_of) } else { None };
         let mut outputs = Vec::with_capacity(entries.len());
-        for entries in entries.chunk_by(|a, b| a.position == b.position) {
+        let by_transaction: Vec<_> = entries.chunk_by(|a, b| a.position == b.position).collect();
+        let rows = self.find_together(&by_transaction, |lookup, entries| {
             // In place of a row, these entries have the key of their output, which begins with that of its transaction.
-            let key = entries[0].row >> 16;
-            let place = entries[0].place();
-            let Some(row) = self.with_lookup(|lookup| lookup.transaction_at(key, place))? else {
+            lookup.transaction_at(entries[0].row >> 16, entries[0].place())
+        })?;
+        for (entries, row) in by_transaction.into_iter().zip(rows) {
+            let Some(row) = row else {
                 // Only a precaution: the lists are made from the index's rows, which never change. This part is read
                 // without the lists. They are kept, because no checksum has shown that their files are damaged.
                 return self.pass_history(range);

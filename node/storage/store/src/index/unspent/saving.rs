@@ -9,6 +9,7 @@
 use std::{
     collections::BTreeSet,
     fs,
+    io::Write,
     path::Path,
     sync::{
         Arc,
@@ -25,7 +26,7 @@ use cairn_ledger::{
 use super::{Lists, Reached, SECTION, following::RECENT_MAX, without_pairs};
 use crate::{
     StoreError,
-    files::{BUILD_RESERVE_BYTES, io_error},
+    files::{BUILD_RESERVE_BYTES, io_error, replace},
     index::{
         Index,
         entry::{Entries, Entry},
@@ -36,6 +37,7 @@ use crate::{
             FamilyEntries, MergeBelow, due_for_merge, entries_to_merge, replaced_error, write_run,
         },
     },
+    paged::{Pager, ResumePoint},
 };
 
 /// Stands for the first unscanned key of lists that are built. No id has that key.
@@ -57,14 +59,30 @@ pub(in crate::index) struct UnsavedLists {
 }
 
 /// The saved lists, or unbuilt ones if they are missing, damaged, or not those of the index on the disk.
-pub(super) fn load(directory: &Path, index_salt: u64, index_height: Height) -> Lists {
-    let lists =
-        read_saved(directory, index_salt, index_height).unwrap_or_else(|| Lists::unbuilt(0));
+///
+/// # Errors
+/// While TiKV does not answer, and has a part that is needed to open them.
+pub(super) fn load(
+    directory: &Path,
+    pager: Option<&Arc<Pager>>,
+    index_salt: u64,
+    index_height: Height,
+) -> Result<Lists, StoreError> {
+    let lists = match read_saved(directory, pager, index_salt, index_height) {
+        Some(Ok(lists)) => lists,
+        Some(Err(error @ StoreError::Unreachable(_))) => return Err(error),
+        Some(Err(_)) | None => Lists::unbuilt(0),
+    };
     run::remove_others(directory, &lists.run_infos());
-    lists
+    Ok(lists)
 }
 
-fn read_saved(directory: &Path, index_salt: u64, index_height: Height) -> Option<Lists> {
+fn read_saved(
+    directory: &Path,
+    pager: Option<&Arc<Pager>>,
+    index_salt: u64,
+    index_height: Height,
+) -> Option<Result<Lists, StoreError>> {
     let bytes = manifest::read_checked(&directory.join(FILE)).ok()?;
     let mut reader = Reader::new("manifest of the unspent outputs", bytes.strip_prefix(TAG)?);
     let saved_index_salt = reader.u64().ok()?;
@@ -79,21 +97,32 @@ fn read_saved(directory: &Path, index_salt: u64, index_height: Height) -> Option
     if saved_index_salt != index_salt || height > index_height {
         return None;
     }
-    let open = |info: &RunInfo| Run::open(directory, *info, salt).ok().map(Arc::new);
-    Some(Lists {
+    let open = |info: &RunInfo| Run::open(directory, pager, *info, salt).map(Arc::new);
+    let runs = infos.iter().map(open).collect::<Result<_, _>>();
+    Some(runs.map(|runs| Lists {
         salt,
         height,
         unscanned,
-        runs: infos.iter().map(open).collect::<Option<_>>()?,
+        runs,
         saved: Some(Reached { height, unscanned }),
         oldest: height,
         ..Lists::unbuilt(last_run)
-    })
+    }))
 }
 
 impl Lists {
     fn run_infos(&self) -> Vec<RunInfo> {
         self.runs.iter().map(|run| run.info).collect()
+    }
+
+    /// `None` if they have nothing to save, as after they were discarded.
+    fn encode_manifest(&self, index_salt: u64) -> Option<Vec<u8>> {
+        let Reached { height, unscanned } = self.saved?;
+        let mut writer = Writer::tagged(TAG);
+        writer.u64(index_salt).u64(self.salt).u64(height.0).u64(self.last_run);
+        manifest::write_runs(&mut writer, &self.run_infos());
+        writer.u64(unscanned.unwrap_or(BUILT));
+        Some(manifest::with_checksum(writer.finish()))
     }
 }
 
@@ -211,9 +240,7 @@ impl Index {
         }
         // Other runs may be due afterwards, and a merge that fails is repeated.
         self.unspent.request_work();
-        let bytes: u64 = runs.iter().map(|run| run.disk_bytes()).sum();
-        check_room(&self.directory.path, RESERVE_BYTES + bytes)
-            .map_err(io_error("merging", &self.directory.path))?;
+        self.check_room_for_merge(&runs)?;
         let pairs = AtomicU64::new(0);
         let below = below.during(runs.iter().map(Arc::as_ref));
         let should_continue = || should_continue(below);
@@ -256,7 +283,7 @@ impl Index {
             if !directory.exists() {
                 fs::create_dir(&directory).map_err(io_error("making", &directory))?;
             }
-            RunWriter::create(&directory, number, salt, merged)?
+            RunWriter::create(&directory, self.directory.pager.as_ref(), number, salt, merged)?
         };
         let path = writer.path.clone();
         let mut entries = Some(entries);
@@ -273,17 +300,20 @@ impl Index {
     /// Unlike `Index::save`, it does not sync the directory first. If a crash loses a run that the manifest names, the
     /// next start builds the lists again.
     fn write_lists_manifest(&self) -> Result<(), StoreError> {
-        let mut writer = Writer::tagged(TAG);
-        {
-            let lists = self.unspent.lists.read();
-            // Lists that were discarded meanwhile have nothing to save.
-            let Some(Reached { height, unscanned }) = lists.saved else { return Ok(()) };
-            writer.u64(self.salt).u64(lists.salt).u64(height.0).u64(lists.last_run);
-            manifest::write_runs(&mut writer, &lists.run_infos());
-            writer.u64(unscanned.unwrap_or(BUILT));
-        }
+        let Some(bytes) = self.unspent.lists.read().encode_manifest(self.salt) else {
+            return Ok(());
+        };
         let saved = self.saved.lock();
         saved.as_ref().ok_or_else(replaced_error)?;
-        manifest::write_checked(&self.lists_directory().join(FILE), writer.finish())
+        replace(&self.lists_directory().join(FILE), |file| file.write_all(&bytes))
+    }
+
+    /// Adds the saved lists to a resume point. The index on the disk is not behind them.
+    pub(in crate::index) fn add_lists_to(&self, resume_point: &mut ResumePoint) {
+        let lists = self.unspent.lists.read();
+        if let Some(bytes) = lists.encode_manifest(self.salt) {
+            resume_point.add_bytes(&self.lists_directory().join(FILE), bytes);
+            lists.runs.iter().for_each(|run| run.add_to(resume_point));
+        }
     }
 }

@@ -112,7 +112,7 @@ impl Scrub {
             !requests.is_ending() && (is_urgent || !requests.has_found_damage)
         };
         if !pass.is_index_checked {
-            self.index.scrub(&by_bytes);
+            self.check_files(&by_bytes);
         }
         if !should_continue() {
             return Ok(false);

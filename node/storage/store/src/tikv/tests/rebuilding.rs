@@ -16,7 +16,7 @@ fn the_index_is_rebuilt_from_the_backup_and_the_kept_blocks() {
         let secret = Secret::read_or_create(&held.join(SECRET_FILE))?;
         let remote = Arc::<MemoryKeys>::clone(memory_keys);
         let opened = OpenedKeys::open(remote, held.into(), secret, Arc::clone(genesis), findings)?;
-        TikvStore::start(opened, LIMITS, findings)
+        TikvStore::start(opened, options(), findings)
     };
     let manifest = scratch.0.join("rows/manifest");
     fs::write(&manifest, "?").unwrap();

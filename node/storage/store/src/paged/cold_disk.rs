@@ -14,11 +14,11 @@ use std::{
 use cairn_testing::files_below;
 use parking_lot::RwLock;
 
-use crate::index::file::Wait;
+use super::Wait;
 
 static DISKS: RwLock<Vec<Weak<ColdDisk>>> = RwLock::new(Vec::new());
 
-pub(in crate::index) struct ColdDisk {
+pub(crate) struct ColdDisk {
     /// They stay open, so that no other file gets their inodes.
     files: Vec<((u64, u64), File)>,
     reads: AtomicUsize,
@@ -33,11 +33,11 @@ fn identity(file: &File) -> (u64, u64) {
 
 impl ColdDisk {
     /// Has the files that are in a directory now, until it is dropped.
-    pub(in crate::index) fn with(directory: &Path) -> Arc<Self> {
+    pub(crate) fn with(directory: &Path) -> Arc<Self> {
         Self::calling(directory, || ())
     }
 
-    pub(in crate::index) fn calling(
+    pub(crate) fn calling(
         directory: &Path,
         during_read: impl Fn() + Send + Sync + 'static,
     ) -> Arc<Self> {
@@ -52,16 +52,16 @@ impl ColdDisk {
         disk
     }
 
-    pub(in crate::index) fn reads(&self) -> usize {
+    pub(crate) fn reads(&self) -> usize {
         self.reads.load(Relaxed)
     }
 
-    pub(in crate::index) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes.load(Relaxed)
     }
 }
 
-pub(in crate::index) fn before_read(file: &File, bytes: usize, wait: Wait) -> io::Result<()> {
+pub(crate) fn before_read(file: &File, bytes: usize, wait: Wait) -> io::Result<()> {
     let disks: Vec<_> = DISKS.read().iter().filter_map(Weak::upgrade).collect();
     let has_file = |disk: &&Arc<ColdDisk>| {
         let wanted = identity(file);

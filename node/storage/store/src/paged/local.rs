@@ -1,4 +1,4 @@
-//! Reads from a file of the index, with or without waiting for the disk.
+//! Reads from a file on the volume, with or without waiting for the disk, and frees its first bytes.
 
 use std::{
     fs::File,
@@ -18,9 +18,10 @@ const SLOW_READS: u32 = 512;
 
 static GUESS: CacheGuess = CacheGuess::new(CACHED_READ_MAX);
 
-/// Whether a read may wait for the disk.
+/// Whether a read may wait for the disk or for TiKV.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wait {
+pub enum Wait {
+    /// The read takes as long as it needs.
     Allowed,
     /// The read fails unless the bytes are in the page cache.
     Never,
@@ -28,7 +29,7 @@ pub(super) enum Wait {
 
 pub(super) fn read_at(file: &File, bytes: &mut [u8], at: u64, wait: Wait) -> io::Result<()> {
     #[cfg(test)]
-    super::tests::disk::before_read(file, bytes.len(), wait)?;
+    super::cold_disk::before_read(file, bytes.len(), wait)?;
     match wait {
         Wait::Allowed => file.read_exact_at(bytes, at),
         Wait::Never => read_from_cache(file, bytes, at),
@@ -52,6 +53,21 @@ fn read_from_cache(file: &File, bytes: &mut [u8], at: u64) -> io::Result<()> {
 #[cfg(not(target_os = "linux"))]
 fn read_from_cache(file: &File, bytes: &mut [u8], at: u64) -> io::Result<()> {
     GUESS.read(|| file.read_exact_at(bytes, at))
+}
+
+/// Frees the first bytes of a file, which keeps its length.
+#[cfg(target_os = "linux")]
+pub(super) fn punch_hole(file: &File, bytes: u64) -> io::Result<()> {
+    use rustix::fs::{FallocateFlags, fallocate};
+    if bytes == 0 {
+        return Ok(());
+    }
+    Ok(fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, 0, bytes)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) fn punch_hole(_file: &File, _bytes: u64) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// Where the system does not say what it has cached, the last reads do.

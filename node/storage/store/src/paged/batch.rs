@@ -1,0 +1,175 @@
+//! Gets evicted pages for reads: from the cache, or from TiKV. In a *batch*, many reads share their calls.
+//!
+//! A read in a batch does not wait for a page. It notes the page and fails. One call then fetches the pages of all
+//! reads, and those that have failed run again. So the number of calls in turn is the depth of the deepest read.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::{HashMap, HashSet},
+    io,
+    sync::{Arc, OnceLock, atomic::Ordering::Relaxed},
+};
+
+use parking_lot::{Mutex, RwLock};
+
+use super::{
+    Pager, Wait,
+    cache::PageCache,
+    extent::{Page, missing_page},
+};
+use crate::{StoreError, together::read_on_threads};
+
+/// The reads of one batch. Their pages stay in memory until it ends.
+const BATCH_READS_MAX: usize = 4096;
+/// A read of more pages is a scan, which would only displace useful pages from the cache.
+const CACHED_READ_PAGES_MAX: usize = 8;
+
+thread_local! {
+    static BATCH: RefCell<Option<Arc<Batch>>> = const { RefCell::new(None) };
+    /// Whether the current read has asked for a page that its batch lacks.
+    static HAS_MISSED: Cell<bool> = const { Cell::new(false) };
+}
+
+#[derive(Default)]
+struct Batch {
+    pager: OnceLock<Arc<Pager>>,
+    wanted: Mutex<HashSet<Page>>,
+    /// `None` for a page that TiKV lacks.
+    fetched: RwLock<HashMap<Page, Option<Vec<u8>>>>,
+    /// Why a call has failed. Further reads fail too.
+    failure: OnceLock<String>,
+}
+
+/// Calls `read` for each item, on several threads, and returns the results in their order. The evicted pages that the
+/// reads need come from TiKV together.
+///
+/// `read` may be called several times for an item, so it must have no effect. All but its last result are dropped.
+pub fn read_in_batches<T: Sync, R: Send>(items: &[T], read: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    // The outer batch repeats the whole call.
+    if is_in_batch() {
+        return items.iter().map(read).collect();
+    }
+    items.chunks(BATCH_READS_MAX).flat_map(|items| run_batch(items, &read)).collect()
+}
+
+/// Whether this thread runs a read of a batch.
+pub(crate) fn is_in_batch() -> bool {
+    BATCH.with_borrow(Option::is_some)
+}
+
+fn run_batch<T: Sync, R: Send>(items: &[T], read: &(impl Fn(&T) -> R + Sync)) -> Vec<R> {
+    let batch = Arc::<Batch>::default();
+    let mut results: Vec<_> = items.iter().map(|_| None).collect();
+    let mut pending: Vec<_> = (0..items.len()).collect();
+    while !pending.is_empty() {
+        let attempts = read_on_threads(&pending, |&index| batch.attempt(|| read(&items[index])));
+        for (&index, result) in pending.iter().zip(attempts) {
+            results[index] = result;
+        }
+        pending.retain(|&index| results[index].is_none());
+        batch.fetch_wanted();
+    }
+    results.into_iter().flatten().collect()
+}
+
+impl Batch {
+    /// `None` if the read has to be repeated.
+    fn attempt<R>(self: &Arc<Self>, read: impl FnOnce() -> R) -> Option<R> {
+        /// Takes the thread out of the batch, also after a panic.
+        struct Leave;
+        impl Drop for Leave {
+            fn drop(&mut self) {
+                BATCH.set(None);
+            }
+        }
+        let _leave = Leave;
+        BATCH.set(Some(Arc::clone(self)));
+        HAS_MISSED.set(false);
+        let result = read();
+        (!HAS_MISSED.get()).then_some(result)
+    }
+
+    fn fetch_wanted(&self) {
+        let wanted = Vec::from_iter(self.wanted.lock().drain());
+        let Some(pager) = self.pager.get().filter(|_| !wanted.is_empty()) else { return };
+        match pager.fetch(&wanted, Caching::On) {
+            Ok(contents) => self.fetched.write().extend(wanted.into_iter().zip(contents)),
+            Err(error) => {
+                let why = super::why_unreachable(&error).map_or(error.to_string(), str::to_owned);
+                self.failure.get_or_init(|| why);
+            }
+        }
+    }
+
+    /// The contents of pages, or an error after it has noted those that it lacks.
+    fn take(&self, pager: &Arc<Pager>, pages: &[Page]) -> io::Result<Vec<Option<Vec<u8>>>> {
+        assert!(Arc::ptr_eq(self.pager.get_or_init(|| Arc::clone(pager)), pager), "one store");
+        let fetched = self.fetched.read();
+        if let Some(contents) = pages.iter().map(|page| fetched.get(page).cloned()).collect() {
+            return Ok(contents);
+        }
+        let why = self.failure.get().cloned().unwrap_or_else(|| {
+            self.wanted.lock().extend(pages.iter().filter(|page| !fetched.contains_key(page)));
+            HAS_MISSED.set(true);
+            "a page is being fetched".to_owned()
+        });
+        Err(io::Error::other(StoreError::Unreachable(why)))
+    }
+}
+
+/// Whether pages go through the cache.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Caching {
+    On,
+    Off,
+}
+
+impl Pager {
+    /// The contents of evicted pages.
+    pub(super) fn read_pages(
+        self: &Arc<Self>,
+        pages: &[Page],
+        wait: Wait,
+        caching: Caching,
+    ) -> io::Result<Vec<Vec<u8>>> {
+        let cached = |page| (caching == Caching::On).then(|| self.cache.get(page, wait)).flatten();
+        let contents: Vec<_> = pages.iter().map(cached).collect();
+        let uncached = pages.iter().zip(&contents).filter(|(_, content)| content.is_none());
+        let uncached: Vec<_> = uncached.map(|(page, _)| *page).collect();
+        let fetched = if uncached.is_empty() {
+            Vec::new()
+        } else if wait == Wait::Never {
+            return Err(io::ErrorKind::WouldBlock.into());
+        } else if let Some(batch) = BATCH.with_borrow(Clone::clone) {
+            batch.take(self, &uncached)?
+        } else {
+            let is_scan = pages.len() > CACHED_READ_PAGES_MAX;
+            self.fetch(&uncached, if is_scan { Caching::Off } else { caching })?
+        };
+        let mut fetched = fetched.into_iter();
+        let complete = |content: Option<_>| content.or_else(|| fetched.next()?);
+        contents.into_iter().map(complete).collect::<Option<_>>().ok_or_else(missing_page)
+    }
+
+    /// The contents of pages in TiKV; `None` for one that is missing or wrong.
+    pub(super) fn fetch(
+        &self,
+        pages: &[Page],
+        caching: Caching,
+    ) -> io::Result<Vec<Option<Vec<u8>>>> {
+        let values = self.pages.get(pages)?;
+        self.fetched_pages.fetch_add(pages.len() as u64, Relaxed);
+        let is_cached = caching == Caching::On && PageCache::has_room(&self.directory);
+        let decrypt = |(page, value): (&Page, Option<Vec<u8>>)| {
+            let Some((content, value)) = value.and_then(|it| Some((page.decrypt(&it)?, it))) else {
+                self.missing_pages.fetch_add(1, Relaxed);
+                return None;
+            };
+            if is_cached {
+                self.cache.put(page, &value);
+            }
+            Some(content)
+        };
+        Ok(pages.iter().zip(values).map(decrypt).collect())
+    }
+}

@@ -1,0 +1,188 @@
+//! Writes [resume points](crate::paged::ResumePoint) of the store, and lets an empty volume *resume* from one: it gets the
+//! lost volume's secret, keys and indexes, and so continues under the same prefix.
+//!
+//! The files are made in `.resuming/`, which becomes `.resumed/` once they are whole and fit the blocks in TiKV. They
+//! then move into the data directory, the secret last. The opening that follows is an ordinary one. It claims the tip,
+//! which stops the process of the lost volume, and reads the blocks since the resume point.
+
+use std::{fs, path::Path, sync::Arc};
+
+use cairn_ledger::{genesis::Genesis, ids::Height, planted};
+use cairn_tikv::Space;
+
+use super::{
+    KEYRING_FILE, KEYRING_PARTS_DIRECTORY, SECRET_FILE, TikvStore,
+    authenticated::Secret,
+    indexing::index_directory_in,
+    layout,
+    opening::{ReadKeys, other_volumes},
+    pinned,
+    remote::{RemoteKeys, TikvKeys},
+    validator_space,
+};
+use crate::{
+    Findings, StoreError, block_tree,
+    files::{Directory, corrupt, exists, io_error, remove_tree, sync_directory},
+    paged::{Pages, ResumePoint, Ticket, restore_resume_point},
+};
+
+const UNFINISHED: &str = ".resuming";
+const FINISHED: &str = ".resumed";
+
+impl TikvStore {
+    /// See [`crate::Maintenance::write_resume_point`].
+    pub(super) fn save_resume_point(
+        &self,
+        mut resume_point: ResumePoint,
+    ) -> Result<Ticket, StoreError> {
+        // Pruning would remove files of the keyring, and a snapshot would move the tip away from the index.
+        let _fetching = self.fetching.lock();
+        self.index.complete_index()?.add_to(&mut resume_point)?;
+        let path = |name| self.directory.join(name);
+        let tree = path(block_tree::FILE);
+        if exists(&tree)? {
+            resume_point.add_copy(&tree).map_err(io_error("opening", &tree))?;
+        }
+        self.mover.move_through(self.index.height())?;
+        resume_point.add_bytes(&path(pinned::FILE), self.mover.encode_pin());
+        resume_point.add_bytes(&path(layout::FILE), self.layout.encode());
+        resume_point.add_bytes(&path(SECRET_FILE), self.secret.to_bytes());
+        // The files of parts are listed after the tree is opened, because a part's file is written before the tree names it.
+        let keyring = path(KEYRING_FILE);
+        resume_point.add_copy(&keyring).map_err(io_error("opening", &keyring))?;
+        let parts = path(KEYRING_PARTS_DIRECTORY);
+        if exists(&parts)? {
+            for entry in fs::read_dir(&parts).map_err(io_error("listing", &parts))? {
+                let part = entry.map_err(io_error("listing", &parts))?.path();
+                if part.extension().is_none_or(|extension| extension != "new") {
+                    resume_point.add_unopened(&part);
+                }
+            }
+        }
+        self.pager.write_resume_point(&resume_point, self.secret.volume())
+    }
+
+    /// Whether TiKV has keys of another volume of a validator than that of a directory.
+    ///
+    /// # Errors
+    /// [`StoreError::Unreachable`] when TiKV does not respond.
+    pub fn has_earlier_volume(
+        space: &Space,
+        directory: &Path,
+        validator: &str,
+    ) -> Result<bool, StoreError> {
+        let own = if Self::is_in(directory)? {
+            Secret::read(&directory.join(SECRET_FILE))?.volume()
+        } else {
+            String::new()
+        };
+        Ok(!other_volumes(&TikvKeys::new(validator_space(validator, space)), &own)?.is_empty())
+    }
+
+    /// Fetches a resume point into a directory below the data directory, and checks that the store can continue from it.
+    /// It changes nothing in TiKV, and another store may be open meanwhile. [`Self::finish_resuming`] follows.
+    ///
+    /// # Errors
+    /// [`StoreError::Unreachable`] when TiKV does not respond; [`StoreError::Corrupt`] if this resume point is of no use.
+    pub fn prepare_resuming(
+        space: &Space,
+        directory: &Path,
+        genesis: &Genesis,
+        validator: &str,
+        ticket: &Ticket,
+    ) -> Result<(), StoreError> {
+        let keys = TikvKeys::new(validator_space(validator, space).subspace(&ticket.volume));
+        prepare(Arc::new(keys), directory, genesis, ticket)
+    }
+
+    /// Whether a directory has a resume point that [`Self::finish_resuming`] would take.
+    ///
+    /// # Errors
+    /// When the system cannot tell.
+    pub fn is_resuming(directory: &Path) -> Result<bool, StoreError> {
+        exists(&directory.join(FINISHED))
+    }
+
+    /// Replaces the store of a directory by the prepared resume point, if there is one. Each file or directory of the
+    /// resume point replaces that of its name. The store that is replaced is [deleted](Self::delete).
+    ///
+    /// # Errors
+    /// Those of [`Self::delete`]. The call may be repeated, also after a crash.
+    pub fn finish_resuming(
+        space: Option<&Space>,
+        directory: &Directory,
+        validator: &str,
+    ) -> Result<(), StoreError> {
+        remove_tree(&directory.join(UNFINISHED))?;
+        let finished = directory.join(FINISHED);
+        if exists(&finished.join(SECRET_FILE))? {
+            // No file was moved yet if the other store still has its secret.
+            if Self::is_in(directory.path())? {
+                let volume =
+                    |path: &Path| Secret::read(&path.join(SECRET_FILE)).map(|it| it.volume());
+                let has_same_keys = volume(directory.path())? == volume(&finished)?;
+                Self::delete(space.filter(|_| !has_same_keys), directory, validator)?;
+            }
+            let entries = fs::read_dir(&finished).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+            let entries = entries.map_err(io_error("listing", &finished))?;
+            let mut names: Vec<_> =
+                entries.iter().map(|it| it.file_name().to_string_lossy().into_owned()).collect();
+            names.sort_by_key(|name| name == SECRET_FILE);
+            for name in names {
+                directory.remove(&[&name])?;
+                let path = directory.join(&name);
+                fs::rename(finished.join(&name), &path).map_err(io_error("renaming", &path))?;
+                sync_directory(directory.path())?;
+            }
+        }
+        directory.remove(&[FINISHED])
+    }
+}
+
+pub(super) fn prepare(
+    remote: Arc<dyn RemoteKeys>,
+    directory: &Path,
+    genesis: &Genesis,
+    ticket: &Ticket,
+) -> Result<(), StoreError> {
+    let unfinished = directory.join(UNFINISHED);
+    remove_tree(&unfinished)?;
+    let restored = restore_resume_point(&Pages::new(Arc::clone(&remote)), ticket, &unfinished)
+        .and_then(|()| check_fits_blocks(remote, &unfinished, genesis));
+    if let Err(error) = restored {
+        // Ignore errors: the next attempt or start removes it too.
+        let _ = remove_tree(&unfinished);
+        return Err(error);
+    }
+    let finished = directory.join(FINISHED);
+    remove_tree(&finished)?;
+    fs::rename(&unfinished, &finished).map_err(io_error("renaming", &unfinished))?;
+    sync_directory(directory)
+}
+
+/// Fails unless a start would find a tip that the restored index can reach. The lost volume may have erased or pruned
+/// blocks after the resume point, and TiKV may have lost some.
+fn check_fits_blocks(
+    remote: Arc<dyn RemoteKeys>,
+    restored: &Path,
+    genesis: &Genesis,
+) -> Result<(), StoreError> {
+    if planted!(ResumePointUnchecked) {
+        return Ok(());
+    }
+    let findings = &Findings::ignored();
+    let secret = Secret::read(&restored.join(SECRET_FILE))?;
+    let keys = ReadKeys::open(remote, restored, &secret, genesis, findings)?;
+    let layout = layout::Layout::read(restored)?;
+    keys.use_layout(layout.ok_or_else(|| corrupt(restored, 0, "it has no layout"))?);
+    let tip = keys.selection(genesis, findings)?.peek(keys.pinned.stored())?.tip.height;
+    let indexed = index_directory_in(restored, &keys.tikv).saved_height();
+    let pinned = keys.pinned.stored().map_or(Height(0), |stored| stored.tip.height);
+    if tip < pinned {
+        return Err(corrupt(restored, 0, format!("TiKV lacks block {pinned}")));
+    }
+    if indexed < tip {
+        keys.tikv.read_block(indexed.next(), genesis)?;
+    }
+    Ok(())
+}
