@@ -825,12 +825,13 @@ mod tests {
     #[test]
     fn a_tikv_cluster_has_endpoints_and_a_prefix() {
         let text = format!(
-            "{LEAST}order = 'tikv'\nstore = 'tikv'\n[tikv]\npd = ['pd-0:2379', 'pd-1:2379']\n[tikv.tls]\nca_file = 'ca.pem'\ncertificate_file = 'c.pem'\nkey_file = '/keys/k.pem'\n"
+            "{LEAST}order = 'tikv'\nstore = 'tikv'\n[tikv]\npd = ['pd-0:2379', 'pd-1:2379']\ncache_mib = 1\n[tikv.tls]\nca_file = 'ca.pem'\ncertificate_file = 'c.pem'\nkey_file = '/keys/k.pem'\n"
         );
         let config = parse(&text).unwrap();
         assert_eq!((config.order, config.store), (OrderKind::Tikv, StoreKind::Tikv));
         let tikv = config.tikv.unwrap();
         assert_eq!((tikv.pd.len(), tikv.prefix.as_str(), tikv.collect_garbage), (2, "cairn", true));
+        assert_eq!(tikv.cache, cairn_store::tikv::CacheSize::Bytes(1 << 20));
         let tls = tikv.tls.unwrap();
         assert_eq!(tls.ca_file, Path::new("/etc/cairn/ca.pem"), "relative to the file");
         assert_eq!(tls.key_file, Path::new("/keys/k.pem"), "or absolute");
@@ -892,6 +893,8 @@ mod tests {
             ("order = 'tikv'",                       "[tikv]",              "no cluster for the log"),
             ("store = 'tikv'",                       "[tikv]",              "no cluster for the store"),
             ("[tikv]\npd = []",                      "tikv.pd",             "no endpoint"),
+            ("[tikv]\npd = ['pd:1']\ncache_mib = 0", "tikv.cache_mib",      "no cache"),
+            ("[tikv]\npd = ['pd:1']\ncache_mib = 1073741824", "tikv.cache_mib", "bytes in place of MiB"),
             ("[tikv]\npd = ['pd']",                  "tikv.pd[0]",          "no port"),
             ("[tikv]\npd = ['pd:1']\nprefix = 'a/b'", "tikv.prefix",         "no name"),
             ("[tikv]\npd = ['pd:1']\n[tikv.tls]\nca_file = 'a'", "certificate_file", "half of TLS"),

@@ -2,8 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use cairn_store::tikv::CacheSize;
 use cairn_tikv::{Settings, TlsFiles};
 use serde::Deserialize;
+
+/// 64 TiB. A larger number is probably meant as bytes.
+const CACHE_MIB_MAX: u64 = 1 << 26;
 
 /// A TiKV cluster and the prefix of this federation's keys in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +26,8 @@ pub struct TikvConfig {
     pub collect_garbage: bool,
     /// Whether they do so although another program has registered at PD as the collector.
     pub replace_collector: bool,
+    /// How much of the indexes the volume keeps, if the store is in TiKV.
+    pub cache: CacheSize,
 }
 
 impl TikvConfig {
@@ -34,6 +40,7 @@ impl TikvConfig {
             tls: None,
             collect_garbage: true,
             replace_collector: false,
+            cache: CacheSize::Automatic,
         }
     }
 
@@ -80,6 +87,9 @@ pub(super) struct TikvSection {
     replace_collector: bool,
     /// The keyspace, such as `"DEFAULT"`. Set it if, and only if, TiKV has `storage.api-version = 2`.
     keyspace: Option<String>,
+    /// How much of the indexes the volume keeps with `store = "tikv"`; the rest is read from TiKV. [default: a
+    /// quarter of the volume; all, if an earlier release began the store]
+    cache_mib: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -111,6 +121,7 @@ impl TikvSection {
             key_file: base.join(tls.key_file),
         });
         let collect_garbage = self.collect_garbage.unwrap_or(true);
+        let cache = checked_cache(self.cache_mib)?;
         let Self { pd, keyspace, replace_collector, .. } = self;
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
         if let Some(name) =
@@ -120,6 +131,16 @@ impl TikvSection {
                 "tikv.keyspace: {name:?} must be a name of letters, digits, - and _, such as \"DEFAULT\""
             ));
         }
-        Ok(TikvConfig { pd, prefix, keyspace, tls, collect_garbage, replace_collector })
+        Ok(TikvConfig { pd, prefix, keyspace, tls, collect_garbage, replace_collector, cache })
+    }
+}
+
+fn checked_cache(mib: Option<u64>) -> Result<CacheSize, String> {
+    match mib {
+        None => Ok(CacheSize::Automatic),
+        Some(mib @ 1..=CACHE_MIB_MAX) => Ok(CacheSize::Bytes(mib << 20)),
+        Some(other) => Err(format!(
+            "tikv.cache_mib: {other} must be from 1 to {CACHE_MIB_MAX} MiB; leave it out for the default"
+        )),
     }
 }

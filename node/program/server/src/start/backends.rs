@@ -94,6 +94,7 @@ pub(super) struct StoreLocation {
     record: ChangeRecord,
     /// The store that the configuration names.
     wanted: StoreKind,
+    cache: CacheSize,
     genesis: Arc<Genesis>,
     backup: Option<BackupBlocks>,
     metrics: Arc<Metrics>,
@@ -133,6 +134,7 @@ impl StoreLocation {
             validator,
             record,
             wanted: config.store,
+            cache: cache_size(config),
             genesis: Arc::clone(genesis),
             backup,
             metrics,
@@ -178,7 +180,8 @@ impl StoreLocation {
         if self.wanted != StoreKind::Tikv || may_be_alone {
             tikv.check_has_store(&self.path, &self.validator)?;
         }
-        tikv.open_store(&self.path, &self.genesis, &self.validator, self.backup.as_ref(), findings)
+        let Self { path, genesis, validator, cache, backup, .. } = self;
+        tikv.open_store(path, genesis, validator, *cache, backup.as_ref(), findings)
     }
 
     fn open_embedded(
@@ -245,18 +248,14 @@ impl Backends for LockedStores {
     }
 
     fn open(&self, kind: StoreKind) -> Result<Arc<dyn Store>, StoreError> {
-        let StoreLocation { validator, genesis, metrics, tikv, .. } = &self.location;
+        let StoreLocation { validator, cache, genesis, metrics, tikv, .. } = &self.location;
         let directory = Arc::clone(&self.directory);
         let genesis = Arc::clone(genesis);
         if kind == StoreKind::Tikv {
             let space =
                 tikv.as_ref().expect("a configuration with that store has [tikv]").claim_once()?;
             return Ok(Arc::new(TikvStore::open_beside(
-                space,
-                directory,
-                genesis,
-                validator,
-                CacheSize::default(),
+                space, directory, genesis, validator, *cache,
             )?));
         }
         let store = Embedded::open_beside(directory, genesis)?;
@@ -279,6 +278,14 @@ impl Backends for LockedStores {
             }
         };
         TikvStore::delete(space.as_ref(), &self.directory, validator)
+    }
+}
+
+/// A node that leaves TiKV fetches all that it has evicted.
+fn cache_size(config: &Config) -> CacheSize {
+    match (config.store, &config.tikv) {
+        (StoreKind::Tikv, Some(section)) => section.cache,
+        (StoreKind::Tikv, None) | (StoreKind::Embedded, _) => CacheSize::Unlimited,
     }
 }
 

@@ -127,6 +127,7 @@ impl Tikv {
         directory: &Path,
         genesis: &Arc<Genesis>,
         validator: &str,
+        cache: CacheSize,
         backup: Option<&cairn_store::BackupBlocks>,
         findings: &Findings,
     ) -> Result<TikvStore, CannotStart> {
@@ -137,7 +138,7 @@ impl Tikv {
                 directory,
                 Arc::clone(genesis),
                 validator,
-                CacheSize::default(),
+                cache,
                 backup.cloned(),
                 findings,
             )
