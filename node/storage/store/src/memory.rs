@@ -33,6 +33,8 @@ pub struct MemoryStore {
     block_tree: Arc<crate::BlockTree>,
     /// A test may change them at any time.
     pub faults: RwLock<StoreFaults>,
+    /// What [`StoreReader::pager`] returns.
+    pub pager: RwLock<Option<Arc<crate::paged::Pager>>>,
 }
 
 /// The faults that a [`MemoryStore`] reports.
@@ -72,6 +74,7 @@ impl MemoryStore {
         let tip = Tip { state_root: state.root(), ..Tip::genesis(genesis.chain()) };
         Self {
             faults: RwLock::default(),
+            pager: RwLock::default(),
             block_tree: Arc::new(crate::BlockTree::in_memory()),
             maps: RwLock::new(Maps {
                 tip,
@@ -127,6 +130,10 @@ impl Maps {
 }
 
 impl StoreReader for MemoryStore {
+    fn pager(&self) -> Option<Arc<crate::paged::Pager>> {
+        self.pager.read().clone()
+    }
+
     fn tip(&self) -> Tip {
         self.maps.read().tip.clone()
     }

@@ -27,6 +27,8 @@ mod garbage;
 mod local;
 mod map;
 mod resume_point;
+#[cfg(feature = "testing")]
+pub mod testing;
 
 use std::{
     collections::HashMap,
@@ -257,7 +259,8 @@ pub fn is_unreachable(error: &io::Error) -> bool {
     why_unreachable(error).is_some()
 }
 
-pub(crate) fn why_unreachable(error: &io::Error) -> Option<&str> {
+/// The reason, if an error [is unreachable](is_unreachable).
+pub fn why_unreachable(error: &io::Error) -> Option<&str> {
     match error.get_ref()?.downcast_ref()? {
         StoreError::Unreachable(why) => Some(why),
         _ => None,

@@ -65,6 +65,8 @@ use cairn_ledger::{
 use cairn_tikv::{CallError, Space};
 use parking_lot::Mutex;
 
+#[cfg(feature = "testing")]
+pub(crate) use self::remote::UpdateFn;
 use self::{
     authenticated::{AuthenticatedKeys, Secret},
     background::Background,
