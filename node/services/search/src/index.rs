@@ -9,6 +9,8 @@
 //! * Checks: [`opening`] compares the [`watermark`] with the store, and the [`files`] with their checksums. The
 //!   [`directory`] checks the [`pieces`] of large files when they are first read. [`scrub`] verifies all checksums
 //!   periodically, and [`merges`] does so before a merge.
+//! * With TiKV: [`access`] says whether the files are mapped or [`paged`]. [`batched`] lets segments share their calls,
+//!   and [`resuming`] lists the files for a new volume.
 //! * Searching: [`text`] finds words, and [`candidates`] the documents of a selection. [`conditions`] translates
 //!   filters to queries, with the [`ranges`] of their values. [`collector`] keeps the first documents in an order, and
 //!   [`replaced`] finds the documents of earlier revisions.
@@ -17,6 +19,8 @@
 //! layout or chain, it is removed and rebuilt from the blocks. There is no [`Snapshot`] until the
 //! index is open and contains all blocks that were stored at the start.
 
+mod access;
+mod batched;
 mod candidates;
 mod collector;
 mod columns;
@@ -27,11 +31,13 @@ mod files;
 mod merges;
 mod opening;
 mod options;
+mod paged;
 mod paths;
 mod pieces;
 mod places;
 mod ranges;
 mod replaced;
+mod resuming;
 mod schema;
 mod scrub;
 mod state;
@@ -52,7 +58,7 @@ use std::{
 };
 
 use cairn_ledger::{block::Place, ids::Height};
-use cairn_store::{Findings, StoreError, StoreReader};
+use cairn_store::{Findings, StoreError, StoreReader, paged::ResumePoint};
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -60,6 +66,7 @@ use tokio::sync::watch;
 pub use self::files::remove_index;
 use self::opening::Check;
 use self::{
+    access::{Access, outage},
     conditions::QueryBuilder,
     feed::Feed,
     places::{PlaceSet, pack_place},
@@ -90,8 +97,8 @@ impl Index {
         findings: Findings<IndexProblem>,
     ) -> Result<Self, StoreError> {
         let index = Self {
+            state: Arc::new(IndexState::new(directory, Access::new(store.pager()), findings)),
             store,
-            state: Arc::new(IndexState::new(directory, findings)),
             revisions: RevisionCache::default(),
             threads: Mutex::default(),
         };
@@ -164,6 +171,23 @@ impl Index {
         Ok(places)
     }
 
+    pub(super) fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        let is_current = self.notice_store_change();
+        let access = self.state.access();
+        let Some(pager) = access.pager().filter(|_| is_current) else { return Ok(()) };
+        resuming::add_index(&self.state.directory, pager, point).map_err(|source| {
+            let path = self.state.directory.display().to_string();
+            StoreError::Io { doing: "opening the files of", path, source }
+        })
+    }
+
+    /// Wakes the indexing thread if the store has another pager than the index. Returns whether they have the same.
+    fn notice_store_change(&self) -> bool {
+        let is_same = self.state.follows(&*self.store);
+        self.state.command.send_if_modified(|_| !is_same);
+        is_same
+    }
+
     pub(super) fn stop(&self) {
         self.state.command.send_replace(Command::Stop);
         for handle in self.threads.lock().drain(..) {
@@ -192,7 +216,13 @@ impl Index {
         // tantivy may panic on damaged files.
         let error = match catch_unwind(AssertUnwindSafe(search)) {
             Ok(Ok(result)) => return Ok(result),
-            Ok(Err(error)) => error.to_string(),
+            Ok(Err(error)) => match outage(&error) {
+                Some(why) => {
+                    self.notice_store_change();
+                    return Err(StoreError::Unreachable(why));
+                }
+                None => error.to_string(),
+            },
             Err(_) => "it panicked".to_owned(),
         };
         if self.state.request_check() {
@@ -210,6 +240,7 @@ impl Index {
             fields: &self.state.fields,
             columns: &snapshot.columns,
             searcher: &snapshot.searcher,
+            is_paged: snapshot.is_paged,
         }
     }
 }

@@ -351,8 +351,8 @@ impl Search {
     ///
     /// # Errors
     /// When its files cannot be opened.
-    pub fn add_to_resume_point(&self, _point: &mut ResumePoint) -> Result<(), StoreError> {
-        Ok(())
+    pub fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        self.index.as_ref().map_or(Ok(()), |index| index.add_to_resume_point(point))
     }
 
     /// Ends background work.

@@ -65,7 +65,7 @@ impl Index {
                 places: selected_places(snapshot, selection),
                 most,
             };
-            snapshot.searcher.search(&*all_of(clauses), &collector)
+            snapshot.search(&*all_of(clauses), &collector)
         })
     }
 
@@ -158,7 +158,7 @@ impl Index {
             places: selected_places(snapshot, selection),
             most,
         };
-        snapshot.searcher.search(&*all_of(clauses), &collector)
+        snapshot.search(&*all_of(clauses), &collector)
     }
 
     fn build_selection_query(

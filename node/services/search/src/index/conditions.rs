@@ -17,6 +17,7 @@ use tantivy::{
 };
 
 use super::{
+    batched::count_in_batches,
     columns::ColumnMap,
     ranges::{PathRange, RangeCheck, ValueRange},
     schema::{Fields, column_path},
@@ -47,6 +48,7 @@ pub(super) struct QueryBuilder<'s> {
     pub(super) fields: &'s Fields,
     pub(super) columns: &'s ColumnMap,
     pub(super) searcher: &'s Searcher,
+    pub(super) is_paged: bool,
 }
 
 /// A query that must or must not match, as tantivy takes it.
@@ -200,7 +202,11 @@ impl QueryBuilder<'_> {
 
     /// The number of documents with a term. Those that a purge has deleted count until their segment is rewritten.
     pub(super) fn count(&self, term: TermHash) -> tantivy::Result<u64> {
-        self.searcher.doc_freq(&Term::from_field_bytes(self.fields.terms, &term))
+        let term = Term::from_field_bytes(self.fields.terms, &term);
+        if self.is_paged {
+            return count_in_batches(self.searcher, &[&term]);
+        }
+        self.searcher.doc_freq(&term)
     }
 
     /// Adds one line for each comparison, which says how it is looked up.

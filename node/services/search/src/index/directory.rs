@@ -3,7 +3,6 @@
 
 use std::{
     collections::HashMap,
-    fs,
     io::{self, BufWriter, Write},
     ops::Range,
     path::{Path, PathBuf},
@@ -20,12 +19,22 @@ use tantivy::{
     },
 };
 
-use super::pieces::{PieceSums, PiecewiseFile, sums_path};
+use super::{
+    IndexState,
+    access::Access,
+    files::remove_segment_file,
+    paged::PagedFiles,
+    pieces::{PieceSums, PiecewiseFile, length_with_sums},
+};
 
 /// Its clones share the record of the checked pieces.
 #[derive(Clone, Debug)]
 pub(super) struct CheckedDirectory {
     path: PathBuf,
+    /// It counts this directory while files may be mapped.
+    _access: Access,
+    /// If it is set, it has the files of segments, and `mapped` only the lists and the locks.
+    paged: Option<Arc<PagedFiles>>,
     mapped: MmapDirectory,
     /// By their names. This process has written the other files, or has checked them whole.
     piecewise: Arc<Mutex<HashMap<PathBuf, Arc<PiecewiseFile>>>>,
@@ -44,13 +53,18 @@ struct SummingWriter {
 }
 
 impl CheckedDirectory {
-    pub(super) fn open(path: &Path) -> tantivy::Result<Self> {
-        let mapped = MmapDirectory::open(path)?;
-        Ok(Self { path: path.to_owned(), mapped, piecewise: Arc::default() })
+    pub(super) fn open(state: &Arc<IndexState>) -> tantivy::Result<Self> {
+        let (path, access) = (state.directory.clone(), state.access());
+        let mapped = MmapDirectory::open(&path)?;
+        let paged = access.is_paged().then(|| PagedFiles::new(access.pager().cloned(), state));
+        Ok(Self { path, _access: access, paged, mapped, piecewise: Arc::default() })
     }
 
     /// Has the pieces of a file checked when they are read. Returns false if it has no checksums for them.
     pub(super) fn check_when_read(&self, name: &Path) -> bool {
+        if self.paged.is_some() {
+            return length_with_sums(&self.path.join(name)).is_some();
+        }
         let Some(file) = PiecewiseFile::new(&self.path.join(name)) else { return false };
         self.piecewise.lock().insert(name.to_owned(), Arc::new(file));
         true
@@ -59,6 +73,11 @@ impl CheckedDirectory {
 
 impl Directory for CheckedDirectory {
     fn get_file_handle(&self, name: &Path) -> Result<Arc<dyn FileHandle>, OpenReadError> {
+        if let Some(paged) = &self.paged {
+            // tantivy takes some missing files for empty ones, so a missing file has no error of its own here.
+            let opened = paged.open(&self.path.join(name));
+            return opened.map_err(|error| OpenReadError::wrap_io_error(error, name.to_owned()));
+        }
         let file = self.piecewise.lock().get(name).cloned();
         let mapped = self.mapped.get_file_handle(name)?;
         Ok(match file {
@@ -72,19 +91,25 @@ impl Directory for CheckedDirectory {
         if let Some(file) = file {
             file.keep_open();
         }
-        // The sums go first, because tantivy repeats only a deletion that has failed.
-        if let Err(error) = fs::remove_file(sums_path(&self.path.join(name)))
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            let filepath = name.to_owned();
-            return Err(DeleteError::IoError { io_error: Arc::new(error), filepath });
+        let path = self.path.join(name);
+        remove_segment_file(&path).map_err(|error| DeleteError::IoError {
+            io_error: Arc::new(error),
+            filepath: name.to_owned(),
+        })?;
+        if let Some(paged) = &self.paged {
+            paged.forget(&path);
         }
-        self.mapped.delete(name)?;
         self.piecewise.lock().remove(name);
         Ok(())
     }
 
     fn open_write(&self, name: &Path) -> Result<WritePtr, OpenWriteError> {
+        if let Some(paged) = &self.paged {
+            let created = paged.create(self.path.join(name));
+            let file =
+                created.map_err(|error| OpenWriteError::wrap_io_error(error, name.into()))?;
+            return Ok(BufWriter::new(Box::new(file)));
+        }
         let file = self.mapped.open_write(name)?;
         let writer = SummingWriter { file, path: self.path.join(name), sums: PieceSums::default() };
         Ok(BufWriter::new(Box::new(writer)))
@@ -143,7 +168,8 @@ impl Write for SummingWriter {
 impl TerminatingWrite for SummingWriter {
     fn terminate_ref(&mut self, token: AntiCallToken) -> io::Result<()> {
         self.file.terminate_ref(token)?;
-        std::mem::take(&mut self.sums).save(&self.path);
+        // Ignore an error: the next start checks the whole file.
+        let _ = std::mem::take(&mut self.sums).save(&self.path);
         Ok(())
     }
 }

@@ -35,6 +35,7 @@ use self::assets::AssetCache;
 pub(super) use self::purge::PurgeRequests;
 use super::{
     Command, IndexState, Options, Snapshot,
+    access::{Access, outage},
     files::{Defect, META_FILE},
     opening::{Check, OpenError, OpenIndex},
     writer::Writer,
@@ -51,6 +52,9 @@ const FREE_BYTES_MIN: u64 = 256 * 1024 * 1024;
 /// priority than indexing, because an erasure waits for them.
 const MERGE_NICE: i32 = 3;
 
+/// The pause while searches still use mapped files.
+const UNMAP_PAUSE: Duration = Duration::from_millis(10);
+
 /// The pause after repeated failures grows up to this multiple of the first one.
 const RETRY_PAUSE_FACTOR_MAX: u32 = 64;
 
@@ -58,7 +62,7 @@ const RETRY_PAUSE_FACTOR_MAX: u32 = 64;
 #[derive(Debug, thiserror::Error)]
 enum FeedError {
     #[error(transparent)]
-    Index(#[from] TantivyError),
+    Index(TantivyError),
     #[error("it panicked")]
     Panic,
     #[error(transparent)]
@@ -68,6 +72,12 @@ enum FeedError {
     MissingBlock(Height),
     #[error("the disk is nearly full, and the rest is kept for blocks")]
     LowDiskSpace,
+}
+
+impl From<TantivyError> for FeedError {
+    fn from(error: TantivyError) -> Self {
+        outage(&error).map_or(Self::Index(error), |why| StoreError::Unreachable(why).into())
+    }
 }
 
 impl FeedError {
@@ -175,9 +185,12 @@ impl Feed {
     /// Opens or creates the index, and adds blocks until another command arrives.
     fn open_and_follow(&mut self) -> Result<(), FeedError> {
         // Opening the index compares its files with their checksums, which is all that `Command::Check` asks for.
-        self.state.replace_command(Command::Check, Command::Follow);
+        if self.state.replace_command(Command::Check, Command::Follow) {
+            self.check = Check::Full;
+        }
+        self.follow_store_change();
         let Some(mut open) = self.open_or_create()? else { return Ok(()) };
-        self.check = Check::Full;
+        self.check = Check::WhenRead;
         self.committed = open.watermark.height;
         self.uncommitted = BatchSize::default();
         self.publish_read_height(open.watermark.height);
@@ -198,6 +211,30 @@ impl Feed {
         Ok(())
     }
 
+    /// Takes the pager that the store has now. Searches fail until the index is open again.
+    fn follow_store_change(&mut self) {
+        let (pager, earlier) = (self.store.pager(), self.state.access());
+        if earlier.is_for(pager.as_ref()) {
+            return;
+        }
+        self.state.withdraw_snapshot();
+        match earlier {
+            // The state and this function have a clone each. A search would read the hole of an evicted page as zeros.
+            Access::Mapped(users) => {
+                while Arc::strong_count(&users) > 2 {
+                    if self.state.is_stopping() {
+                        return;
+                    }
+                    std::thread::sleep(UNMAP_PAUSE);
+                }
+            }
+            // The pages that it has evicted are lost.
+            Access::Paged(Some(_)) => self.check = Check::Full,
+            Access::Paged(None) => {}
+        }
+        *self.state.access.write() = Access::Paged(pager);
+    }
+
     /// Opens the index, or creates an empty one if there is none that can be used. `None` if the
     /// thread was asked to stop.
     fn open_or_create(&mut self) -> Result<Option<OpenIndex>, FeedError> {
@@ -206,10 +243,7 @@ impl Feed {
             return self.create_empty(defect).map(Some);
         }
         let state = &self.state;
-        let opened =
-            OpenIndex::open(&state.directory, &state.fields, &*self.store, self.check, &|| {
-                !state.is_stopping()
-            });
+        let opened = OpenIndex::open(state, &*self.store, self.check, &|| !state.is_stopping());
         match opened {
             Ok(open) => Ok(Some(open)),
             Err(OpenError::Interrupted) => Ok(None),
@@ -241,13 +275,14 @@ impl Feed {
         self.state.withdraw_snapshot();
         self.publish_read_height(Height(0));
         self.searchable_from = tip.height;
-        Ok(OpenIndex::create(&self.state.directory, &self.state.fields, tip.chain)?)
+        Ok(OpenIndex::create(&self.state, tip.chain)?)
     }
 
     /// Decides whether to rebuild the index after a failure, and waits with exponential backoff.
     fn recover(&mut self, error: &FeedError) {
         self.log_once(error);
-        if matches!(error, FeedError::Panic) {
+        // An error of the store is no reason to read all files, which may be in TiKV.
+        if matches!(error, FeedError::Index(_) | FeedError::Panic) {
             self.check = Check::Full;
         }
         // An unreachable store is no failure of the index: it neither lengthens the pause nor counts towards a rebuild.
@@ -293,8 +328,8 @@ impl Feed {
         if height < self.searchable_from {
             return;
         }
-        let snapshot =
-            Snapshot { searcher: open.reader.searcher(), columns: open.columns.to_map(), height };
+        let (searcher, is_paged) = (open.reader.searcher(), self.state.access().is_paged());
+        let snapshot = Snapshot { searcher, columns: open.columns.to_map(), is_paged, height };
         self.state.findings.mark_repaired(IndexProblem::Unusable);
         self.state.publish_snapshot(snapshot);
     }

@@ -2,17 +2,22 @@
 
 use std::{
     collections::BTreeSet,
-    fs::{self, File, Permissions},
+    fs::{self, Permissions},
     io,
     os::unix::fs::{FileExt, PermissionsExt},
     path::{Path, PathBuf},
 };
 
 use cairn_base::files::{in_file, sync_directory};
+use cairn_store::paged::{MAP_SUFFIX, PagedFile, paged_name, remove_paged_file, why_unreachable};
 use tantivy::{Index, IndexMeta, directory::footer::Footer, index::SegmentComponent};
+
+use super::pieces::sums_path;
 
 /// The file in which tantivy lists the segments.
 pub(super) const META_FILE: &str = "meta.json";
+/// The file in which tantivy lists the files that it has created.
+pub(super) const MANAGED_FILE: &str = ".managed.json";
 /// The end of the name of the file that has the checksums of another one's [`pieces`](super::pieces).
 pub(super) const SUMS_SUFFIX: &str = ".sums";
 /// The size of the pieces in which files are read for their checksums.
@@ -38,6 +43,8 @@ pub(super) struct Defect {
 /// Why a file was not found intact.
 pub(super) enum CheckError {
     Damaged(Defect),
+    /// TiKV does not answer, for this reason.
+    Unreachable(String),
     /// The caller has ended the check.
     Interrupted,
 }
@@ -75,12 +82,27 @@ pub(super) fn clear_directory(directory: &Path) -> io::Result<()> {
         fs::set_permissions(directory, Permissions::from_mode(mode | 0o700))?;
     }
     for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        if is_index_file(&entry.file_name().to_string_lossy()) {
-            fs::remove_file(entry.path())?;
+        let name = entry?.file_name();
+        if let Some(name) = name.to_str().filter(|name| is_index_file(name)) {
+            remove_paged_file(&directory.join(paged_name(name)))?;
         }
     }
     Ok(())
+}
+
+/// Removes what exists of a segment's file, its sums, and their maps.
+pub(super) fn remove_segment_file(path: &Path) -> io::Result<()> {
+    remove_paged_file(&sums_path(path))?;
+    remove_paged_file(path)
+}
+
+/// Removes the maps of a file that is whole, after the node has left TiKV. They name pages that are deleted.
+pub(super) fn remove_maps(path: &Path) {
+    for mut map in [path.to_owned(), sums_path(path)].map(PathBuf::into_os_string) {
+        map.push(MAP_SUFFIX);
+        // Ignore errors: the map is removed with its file at the latest.
+        let _ = fs::remove_file(map);
+    }
 }
 
 /// The files of the listed segments, relative to the directory of the index.
@@ -97,16 +119,17 @@ pub(super) fn segment_files(metas: &IndexMeta) -> Vec<PathBuf> {
     files
 }
 
-/// The files of segments that are being written, or are no longer used.
+/// The files of segments that are being written, or are no longer used. Sums and maps count as their file, even if
+/// that is gone.
 pub(super) fn unlisted_files(directory: &Path, index: &Index) -> tantivy::Result<BTreeSet<String>> {
     let listed = index.load_metas()?.list_segment_files();
     let mut files = BTreeSet::new();
     for entry in fs::read_dir(directory)? {
-        if let Ok(name) = entry?.file_name().into_string()
-            && is_segment_file(&name)
-            && !listed.contains(Path::new(name.strip_suffix(SUMS_SUFFIX).unwrap_or(&name)))
-        {
-            files.insert(name);
+        let Ok(name) = entry?.file_name().into_string() else { continue };
+        let name = paged_name(&name);
+        let name = name.strip_suffix(SUMS_SUFFIX).unwrap_or(name);
+        if is_segment_file(name) && !listed.contains(Path::new(name)) {
+            files.insert(name.to_owned());
         }
     }
     Ok(files)
@@ -118,7 +141,7 @@ pub(super) fn unlisted_files(directory: &Path, index: &Index) -> tantivy::Result
 /// The file is read and not mapped, because a disk error in a mapped file would end the process.
 pub(super) fn check_file(
     path: PathBuf,
-    open: fn(&Path) -> io::Result<File>,
+    open: &dyn Fn(&Path) -> io::Result<PagedFile>,
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), CheckError> {
     read_checked(path, open, should_continue, &mut |_| {})
@@ -127,7 +150,7 @@ pub(super) fn check_file(
 /// Does [`check_file`], and passes all bytes of the file to `take`.
 pub(super) fn read_checked(
     path: PathBuf,
-    open: fn(&Path) -> io::Result<File>,
+    open: &dyn Fn(&Path) -> io::Result<PagedFile>,
     should_continue: &dyn Fn() -> bool,
     take: &mut dyn FnMut(&[u8]),
 ) -> Result<(), CheckError> {
@@ -135,7 +158,10 @@ pub(super) fn read_checked(
         Ok(true) => return Ok(()),
         Ok(false) if !should_continue() => return Err(CheckError::Interrupted),
         Ok(false) => "its checksum does not match".to_owned(),
-        Err(error) => error.to_string(),
+        Err(error) => match why_unreachable(&error) {
+            Some(why) => return Err(CheckError::Unreachable(why.to_owned())),
+            None => error.to_string(),
+        },
     };
     Err(CheckError::Damaged(Defect { path, why }))
 }
@@ -148,7 +174,7 @@ pub(super) fn count_read(file: &Path, bytes: usize) {
 
 /// Also false if `should_continue` ended the check.
 fn matches_checksum(
-    file: &File,
+    file: &PagedFile,
     should_continue: &dyn Fn() -> bool,
     take: &mut dyn FnMut(&[u8]),
 ) -> io::Result<bool> {
@@ -179,10 +205,10 @@ struct Content {
     following: Vec<u8>,
 }
 
-fn read_footer(file: &File) -> io::Result<Content> {
+fn read_footer(file: &PagedFile) -> io::Result<Content> {
     let truncated = || io::Error::new(io::ErrorKind::UnexpectedEof, "its end is missing");
     // The last eight bytes are the length of the footer and the magic number.
-    let footer_end = file.metadata()?.len().checked_sub(8).ok_or_else(truncated)?;
+    let footer_end = file.length()?.checked_sub(8).ok_or_else(truncated)?;
     let mut trailer = [[0_u8; 4]; 2];
     file.read_exact_at(trailer.as_flattened_mut(), footer_end)?;
     let [footer_length, magic] = trailer.map(u32::from_le_bytes);
@@ -197,10 +223,9 @@ fn read_footer(file: &File) -> io::Result<Content> {
     Ok(Content { length: footer_start, checksum, following: footer })
 }
 
-/// Whether a file belongs to an index. In `.managed.json`, tantivy lists the files that it has created. Only earlier
-/// versions of Cairn wrote the files `closed` and `damaged`.
+/// Whether a file belongs to an index. Only earlier versions of Cairn wrote the files `closed` and `damaged`.
 fn is_index_file(name: &str) -> bool {
-    is_segment_file(name) || [META_FILE, ".managed.json", "closed", "damaged"].contains(&name)
+    is_segment_file(name) || [META_FILE, MANAGED_FILE, "closed", "damaged"].contains(&name)
 }
 
 /// Whether a file belongs to a segment. Its name then begins with the segment's UUID, without hyphens.

@@ -5,8 +5,9 @@
 
 use std::{
     fmt::Display,
-    fs::{self, File},
+    fs::File,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use cairn_ledger::ids::{BlockId, ChainId, Height};
@@ -14,11 +15,16 @@ use cairn_store::{StoreError, StoreReader};
 use tantivy::{Index, IndexMeta, IndexReader, IndexSettings, ReloadPolicy};
 
 use super::{
+    IndexState,
+    access::{Access, outage},
     columns::Columns,
     directory::CheckedDirectory,
-    files::{CheckError, Defect, META_FILE, clear_directory, segment_files, unlisted_files},
+    files::{
+        CheckError, Defect, META_FILE, clear_directory, remove_maps, remove_segment_file,
+        segment_files, unlisted_files,
+    },
+    paged::opening,
     pieces::check_whole,
-    schema::Fields,
     watermark::Watermark,
 };
 
@@ -55,7 +61,7 @@ pub(super) struct UncheckedIndex {
 pub(super) enum OpenError {
     /// The index has to be rebuilt.
     Unusable(Defect),
-    /// The store could not be read to identify the index.
+    /// The store could not be read to identify the index, or TiKV does not answer.
     Store(StoreError),
     /// The thread was asked to stop.
     Interrupted,
@@ -65,6 +71,7 @@ impl From<CheckError> for OpenError {
     fn from(error: CheckError) -> Self {
         match error {
             CheckError::Damaged(defect) => Self::Unusable(defect),
+            CheckError::Unreachable(why) => Self::Store(StoreError::Unreachable(why)),
             CheckError::Interrupted => Self::Interrupted,
         }
     }
@@ -73,20 +80,23 @@ impl From<CheckError> for OpenError {
 impl OpenIndex {
     /// Checks the files, and opens the index. Ends early when `should_continue` returns false.
     pub(super) fn open(
-        directory: &Path,
-        fields: &Fields,
+        state: &Arc<IndexState>,
         store: &dyn StoreReader,
         check: Check,
         should_continue: &dyn Fn() -> bool,
     ) -> Result<Self, OpenError> {
-        let unchecked = UncheckedIndex::open(directory, fields, store)?;
+        let (directory, access) = (&state.directory, state.access());
+        let unchecked = UncheckedIndex::open(state, store)?;
         let mut deferred = Vec::new();
         for file in unchecked.files() {
             if check == Check::WhenRead && unchecked.checked_directory.check_when_read(&file) {
                 deferred.push(file);
             } else {
-                check_whole(&directory.join(file), should_continue)?;
+                check_whole(&directory.join(file), &access, should_continue)?;
             }
+        }
+        if check == Check::Full && matches!(access, Access::Paged(None)) {
+            unchecked.files().iter().for_each(|file| remove_maps(&directory.join(file)));
         }
         let UncheckedIndex { index, watermark, .. } = unchecked;
         // The list of columns is invalid if it is damaged, or has more columns than this version allows.
@@ -94,9 +104,12 @@ impl OpenIndex {
             return Err(unusable(directory, "it has other columns"));
         };
         let reader = open_reader(&index).or_else(|error| {
+            if let Some(why) = outage(&error) {
+                return Err(OpenError::Store(StoreError::Unreachable(why)));
+            }
             // The check names the file, if one is damaged.
             for file in deferred {
-                check_whole(&directory.join(file), should_continue)?;
+                check_whole(&directory.join(file), &access, should_continue)?;
             }
             Err(unusable(directory, error))
         })?;
@@ -104,15 +117,11 @@ impl OpenIndex {
     }
 
     /// Replaces the index in a directory with an empty one.
-    pub(super) fn create(
-        directory: &Path,
-        fields: &Fields,
-        chain: ChainId,
-    ) -> tantivy::Result<Self> {
-        clear_directory(directory)?;
+    pub(super) fn create(state: &Arc<IndexState>, chain: ChainId) -> tantivy::Result<Self> {
+        clear_directory(&state.directory)?;
         let index = Index::create(
-            CheckedDirectory::open(directory)?,
-            fields.schema.clone(),
+            CheckedDirectory::open(state)?,
+            state.fields.schema.clone(),
             IndexSettings::default(),
         )?;
         let reader = open_reader(&index)?;
@@ -122,7 +131,7 @@ impl OpenIndex {
     /// Removes the files that a crash has left. The index must have no writer.
     pub(super) fn remove_unlisted(&self, directory: &Path) -> tantivy::Result<()> {
         for name in unlisted_files(directory, &self.index)? {
-            fs::remove_file(directory.join(name))?;
+            remove_segment_file(&directory.join(name))?;
         }
         Ok(())
     }
@@ -131,17 +140,17 @@ impl OpenIndex {
 impl UncheckedIndex {
     /// Reads the list of files, and compares the watermark with the store.
     pub(super) fn open(
-        directory: &Path,
-        fields: &Fields,
+        state: &Arc<IndexState>,
         store: &dyn StoreReader,
     ) -> Result<Self, OpenError> {
+        let IndexState { directory, fields, .. } = &**state;
         // Opening the file first gives a clearer error.
         let meta_file = directory.join(META_FILE);
         if let Err(error) = File::open(&meta_file) {
             return Err(OpenError::Unusable(Defect { path: meta_file, why: error.to_string() }));
         }
         let checked_directory =
-            CheckedDirectory::open(directory).map_err(|error| unusable(directory, error))?;
+            CheckedDirectory::open(state).map_err(|error| unusable(directory, error))?;
         let index =
             Index::open(checked_directory.clone()).map_err(|error| unusable(directory, error))?;
         if index.schema() != fields.schema {
@@ -205,5 +214,5 @@ fn unusable(directory: &Path, why: impl Display) -> OpenError {
 fn open_reader(index: &Index) -> tantivy::Result<IndexReader> {
     let builder = index.reader_builder().reload_policy(ReloadPolicy::Manual);
     // No field is stored, so the cache of stored documents stays empty. It gets one block in place of tantivy's 100.
-    builder.doc_store_cache_num_blocks(1).try_into()
+    opening(|| builder.doc_store_cache_num_blocks(1).try_into())
 }

@@ -26,7 +26,7 @@ pub(crate) struct Options {
     /// The nice value of indexing. With 10 it gets a tenth of the time of other threads on a busy
     /// machine. With 19, clients there would wait seconds for what they have just written.
     pub(super) nice: i32,
-    /// The check at the start. Later ones are full, because they follow a failure.
+    /// The check at the start. One that follows a failure of the index is full.
     pub(super) first_check: Check,
 }
 

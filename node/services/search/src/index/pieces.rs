@@ -1,12 +1,12 @@
 //! Checksums for the pieces of a large file, so that a search checks only what it reads.
 //!
 //! tantivy's format has one checksum for a whole file. So `NAME.sums` beside it has the CRC-32 of each piece, in four
-//! bytes, little-endian. It is only a shortcut, and is not synced: if it is missing or wrong, the whole file is compared
+//! bytes, little-endian. It is only a shortcut, and is synced only with TiKV: if it is missing or wrong, the whole file is compared
 //! with tantivy's checksum, and the sums are written again.
 
 use std::{
     fs::{self, File},
-    io,
+    io::{self, Write},
     ops::Range,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
@@ -16,14 +16,17 @@ use std::{
     },
 };
 
-use cairn_base::files::open_uncached;
+use cairn_store::paged::remove_paged_file;
 use parking_lot::Mutex;
 
-use super::files::{CheckError, SUMS_SUFFIX, read_checked};
+use super::{
+    access::Access,
+    files::{CheckError, SUMS_SUFFIX, read_checked},
+};
 
 /// A page of the disk. A file of one piece has no sums, and is checked whole.
-const PIECE_BYTES: usize = 4096;
-const SUM_BYTES: usize = 4;
+pub(super) const PIECE_BYTES: usize = 4096;
+pub(super) const SUM_BYTES: usize = 4;
 /// The most pieces of one read.
 const READ_PIECES_MAX: usize = 256;
 
@@ -49,19 +52,23 @@ impl PieceSums {
         }
     }
 
-    /// Stores the sums beside their file.
-    pub(super) fn save(mut self, file: &Path) {
+    /// Stores the sums beside their file. Returns the file that it has written, if one was needed.
+    pub(super) fn save(mut self, file: &Path) -> io::Result<Option<File>> {
         if self.length <= PIECE_BYTES {
-            return;
+            return Ok(None);
         }
         if !self.length.is_multiple_of(PIECE_BYTES) {
             self.end_piece();
         }
         let path = sums_path(file);
-        if !fs::read(&path).is_ok_and(|stored| stored == self.sums) {
-            // Ignore an error: the next start checks the whole file.
-            let _ = fs::write(path, self.sums);
+        match fs::read(&path) {
+            Ok(stored) if stored == self.sums => return Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            // A paged file never changes.
+            Ok(_) | Err(_) => remove_paged_file(&path)?,
         }
+        let mut file = File::create(path)?;
+        file.write_all(&self.sums).map(|()| Some(file))
     }
 
     fn end_piece(&mut self) {
@@ -72,20 +79,35 @@ impl PieceSums {
 /// Compares a file on the disk with tantivy's checksum, and writes its sums if it is intact.
 pub(super) fn check_whole(
     path: &Path,
+    access: &Access,
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), CheckError> {
     let mut sums = PieceSums::default();
-    read_checked(path.to_owned(), open_uncached, should_continue, &mut |bytes| sums.update(bytes))?;
+    let open = |path: &Path| access.open_uncached(path);
+    read_checked(path.to_owned(), &open, should_continue, &mut |bytes| sums.update(bytes))?;
     #[cfg(test)]
     super::files::count_read(path, sums.length);
-    sums.save(path);
+    // Ignore an error: the next start checks the whole file.
+    let _ = sums.save(path);
     Ok(())
+}
+
+/// Whether whole pieces have these sums.
+pub(super) fn match_sums(bytes: &[u8], sums: Vec<[u8; SUM_BYTES]>) -> bool {
+    bytes.chunks(PIECE_BYTES).map(|piece| crc32fast::hash(piece).to_le_bytes()).eq(sums)
 }
 
 pub(super) fn sums_path(file: &Path) -> PathBuf {
     let mut path = file.as_os_str().to_owned();
     path.push(SUMS_SUFFIX);
     path.into()
+}
+
+/// The length of a file, if it has sums for that length.
+pub(super) fn length_with_sums(path: &Path) -> Option<usize> {
+    let length_of = |path: &Path| usize::try_from(fs::metadata(path).ok()?.len()).ok();
+    let length = length_of(path).filter(|length| *length > PIECE_BYTES)?;
+    (length_of(&sums_path(path))? == length.div_ceil(PIECE_BYTES) * SUM_BYTES).then_some(length)
 }
 
 /// A file whose pieces are checked when they are first read.
@@ -110,10 +132,9 @@ struct OpenFiles {
 impl PiecewiseFile {
     /// `None` unless the file has sums for its length.
     pub(super) fn new(path: &Path) -> Option<Self> {
-        let length_of = |path: &Path| usize::try_from(fs::metadata(path).ok()?.len()).ok();
-        let length = length_of(path).filter(|length| *length > PIECE_BYTES)?;
+        let length = length_with_sums(path)?;
         let pieces = length.div_ceil(PIECE_BYTES);
-        (length_of(&sums_path(path))? == pieces * SUM_BYTES).then(|| Self {
+        Some(Self {
             path: path.to_owned(),
             length,
             matched: (0..pieces.div_ceil(64)).map(|_| AtomicU64::new(0)).collect(),
@@ -129,9 +150,9 @@ impl PiecewiseFile {
             None => match self.matches_sums(range) {
                 Ok(true) => true,
                 Err(error) if cairn_store::sorted::lacks_resources(&error) => return Err(error),
-                Ok(false) | Err(_) => {
-                    *self.is_intact.get_or_init(|| check_whole(&self.path, &|| true).is_ok())
-                }
+                Ok(false) | Err(_) => *self
+                    .is_intact
+                    .get_or_init(|| check_whole(&self.path, &Access::new(None), &|| true).is_ok()),
             },
         };
         if is_intact {
@@ -167,9 +188,7 @@ impl PiecewiseFile {
             super::files::count_read(&self.path, bytes.len());
             let mut sums = vec![[0; SUM_BYTES]; next - first];
             files.sums.read_exact_at(sums.as_flattened_mut(), (first * SUM_BYTES) as u64)?;
-            let actual =
-                bytes.chunks(PIECE_BYTES).map(|piece| crc32fast::hash(piece).to_le_bytes());
-            if !actual.eq(sums) {
+            if !match_sums(&bytes, sums) {
                 return Ok(false);
             }
             for piece in first..next {

@@ -1,11 +1,14 @@
 //! Reads the files of the index, slowly and for ever, so that damage is found before a search reads
 //! the damaged file.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use cairn_base::{
     clock::Stopwatch,
-    files::open_uncached,
     pace::{Pace, pause},
 };
 use cairn_store::StoreReader;
@@ -50,7 +53,7 @@ impl Scrub {
 
     /// The files that the index has now.
     fn list_files(&self) -> Result<Vec<PathBuf>, OpenError> {
-        let index = UncheckedIndex::open(&self.state.directory, &self.state.fields, &*self.store)?;
+        let index = UncheckedIndex::open(&self.state, &*self.store)?;
         Ok(index.files())
     }
 
@@ -71,7 +74,8 @@ impl Scrub {
             // `check_file` calls the closure once for each piece, but does not pass its size. So each call counts as a
             // whole piece, or as the whole file if that is smaller.
             let piece = size(file).min(PIECE_BYTES as u64);
-            let checked = check_file(directory.join(file), open_uncached, &|| pace.has_read(piece));
+            let open = |path: &Path| self.state.access().open_uncached(path);
+            let checked = check_file(directory.join(file), &open, &|| pace.has_read(piece));
             let Err(CheckError::Damaged(defect)) = checked else { continue };
             // A merge may have removed the file since it was listed.
             let is_obsolete = self.list_files().is_ok_and(|current| !current.contains(file));

@@ -10,17 +10,22 @@ use std::{
 };
 
 use cairn_ledger::ids::Height;
-use cairn_store::Findings;
+use cairn_store::{Findings, StoreReader};
 use parking_lot::RwLock;
 use tantivy::Searcher;
 use tokio::sync::watch;
 
-use super::{LOG_TARGET, columns::ColumnMap, feed::PurgeRequests, files::Defect, schema::Fields};
+use super::{
+    LOG_TARGET, access::Access, columns::ColumnMap, feed::PurgeRequests, files::Defect,
+    schema::Fields,
+};
 use crate::IndexProblem;
 
 pub(super) struct IndexState {
     pub(super) directory: PathBuf,
     pub(super) fields: Fields,
+    /// Only the indexing thread changes it, while it has no open index.
+    pub(super) access: RwLock<Access>,
     /// `None` during the check at the start, and while the index is built. A later check leaves the snapshot in use,
     /// unless it finds damage.
     pub(super) snapshot: RwLock<Option<Arc<Snapshot>>>,
@@ -55,6 +60,7 @@ pub(super) enum Command {
 pub(crate) struct Snapshot {
     pub(super) searcher: Searcher,
     pub(super) columns: ColumnMap,
+    pub(super) is_paged: bool,
     pub(crate) height: Height,
 }
 
@@ -64,10 +70,11 @@ pub(crate) struct Waiter {
 }
 
 impl IndexState {
-    pub(super) fn new(directory: &Path, findings: Findings<IndexProblem>) -> Self {
+    pub(super) fn new(directory: &Path, access: Access, findings: Findings<IndexProblem>) -> Self {
         Self {
             directory: directory.to_owned(),
             fields: Fields::new(),
+            access: RwLock::new(access),
             snapshot: RwLock::new(None),
             snapshot_height: watch::Sender::new(Height(0)),
             read_height: RwLock::new(None),
@@ -78,6 +85,16 @@ impl IndexState {
             purges: PurgeRequests::default(),
             findings,
         }
+    }
+
+    pub(super) fn access(&self) -> Access {
+        self.access.read().clone()
+    }
+
+    /// Whether the files are read through the pager that the store has now.
+    pub(super) fn follows(&self, store: &dyn StoreReader) -> bool {
+        let pager = store.pager();
+        self.access.read().is_for(pager.as_ref())
     }
 
     pub(super) fn is_searchable(&self) -> bool {

@@ -5,6 +5,7 @@ mod costs;
 mod erasure;
 mod figures;
 mod labels;
+mod paged;
 mod start;
 
 use std::{collections::BTreeSet, fs, os::unix::fs::PermissionsExt, path::PathBuf, time::Duration};

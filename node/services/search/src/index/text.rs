@@ -85,8 +85,7 @@ impl Index {
         let limit =
             if text_query.has_phrases() { READ_MAX } else { most.clamp(SCORED_MAX, READ_MAX) };
         // One further document shows whether the limit has cut the result.
-        let best =
-            snapshot.searcher.search(&*query, &TopDocs::with_limit(limit + 1).order_by_score())?;
+        let best = snapshot.search(&*query, &TopDocs::with_limit(limit + 1).order_by_score())?;
         let is_complete = best.len() <= limit;
         let addresses = best.into_iter().take(limit).map(|(_, address)| address);
         let packed = packed_places(&snapshot.searcher, addresses)?;

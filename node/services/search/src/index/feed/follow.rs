@@ -11,7 +11,9 @@ use cairn_ledger::ids::Height;
 use cairn_store::StoreError;
 
 use super::{BatchSize, Feed, FeedError, LOG_TARGET, has_free_space, purge::PURGE_POLL};
-use crate::index::{Command, opening::OpenIndex, paths::PathCollector, writer::Writer};
+use crate::index::{
+    Command, opening::OpenIndex, paged::opening, paths::PathCollector, writer::Writer,
+};
 
 /// The pause after a commit, as a multiple of the commit's duration. On a busy machine commits are
 /// slow, and a few large ones cost less than many small ones, whose files are merged repeatedly.
@@ -20,8 +22,9 @@ const PAUSE_PER_COMMIT: u32 = 8;
 const STORE_PAUSE: Duration = Duration::from_millis(250);
 
 impl Feed {
-    /// Adds each new block while the command is [`Command::Follow`]. This loop is not shared with the other services
-    /// that follow the store, because it also wakes for purges and for its delayed commits.
+    /// Adds each new block while the command is [`Command::Follow`], and the store keeps its pager. This loop is not
+    /// shared with the other services that follow the store, because it also wakes for purges and for its
+    /// delayed commits.
     pub(super) fn follow(
         &mut self,
         open: &mut OpenIndex,
@@ -31,7 +34,7 @@ impl Feed {
         let mut commands = self.state.command.subscribe();
         let mut waiters = self.state.waiters.subscribe();
         let mut paths = PathCollector::new();
-        while *commands.borrow_and_update() == Command::Follow {
+        while *commands.borrow_and_update() == Command::Follow && self.state.follows(&*self.store) {
             let tip = *tips.borrow_and_update();
             self.withdraw_until_backfilled(open.watermark.height);
             // A purge advances here if there is no new block, and between blocks so that a backlog does not delay it.
@@ -85,7 +88,7 @@ impl Feed {
     ) -> Result<(), FeedError> {
         let committing = Stopwatch::start();
         writer.commit(&open.watermark.encode())?;
-        open.reader.reload()?;
+        opening(|| open.reader.reload())?;
         self.committed = open.watermark.height;
         self.uncommitted = BatchSize::default();
         self.failures = 0;
