@@ -17,6 +17,7 @@ use super::{
         ends::{self, TransactionEnds},
     },
     keyring::BlockVersion,
+    stripes::TURN_BLOCKS,
 };
 use crate::StoreError;
 
@@ -145,7 +146,10 @@ fn decode_block(bytes: &[u8], height: Height, genesis: &Genesis) -> Result<Block
 /// read in vain where blocks are large.
 pub(super) fn next_heights(first: Height, last: Height, previous_length: usize) -> Range<Height> {
     let count = (4 * previous_length as u64).clamp(1, BATCH_BLOCKS_MAX);
-    first..Height(first.0 + count).min(last.next())
+    // A batch that reaches another stripe ends with a whole one, so that the next batch need not scan it again.
+    let end = first.0 + count;
+    let end = Some(end - end % TURN_BLOCKS).filter(|aligned| *aligned > first.0).unwrap_or(end);
+    first..Height(end).min(last.next())
 }
 
 /// The batch of a reader that goes through the blocks in order.

@@ -64,9 +64,12 @@ impl StripedKeys {
 
     /// The stripes that may have keys of a range.
     fn stripes_of(&self, range: &Range<Vec<u8>>) -> BTreeSet<u8> {
-        let turn = |key: &[u8]| height_in(key).map(|height| height.0 / TURN_BLOCKS);
-        let first = turn(&range.start).unwrap_or(0);
-        let last = turn(&range.end).unwrap_or(u64::MAX / TURN_BLOCKS);
+        let first = height_in(&range.start).map_or(0, |height| height.0 / TURN_BLOCKS);
+        // An end that is only a letter and a height excludes that height.
+        let is_excluded = range.end.len() == 1 + size_of::<Height>();
+        let last =
+            height_in(&range.end).map_or(u64::MAX, |end| end.0.saturating_sub(is_excluded.into()));
+        let last = last / TURN_BLOCKS;
         // The last turns have all stripes, unless they are of an earlier version.
         let turns = (first..=last).rev().take(STRIPES as usize);
         turns.map(|turn| self.stripe(Height(turn * TURN_BLOCKS))).collect()
@@ -86,8 +89,20 @@ impl StripedKeys {
         let end_of_heights = vec![letter, 1];
         let mut found = Vec::new();
         let heights = range.start.clone()..range.end.clone().min(end_of_heights.clone());
-        for stripe in if heights.is_empty() { BTreeSet::new() } else { self.stripes_of(&heights) } {
-            let is_open = heights.end == end_of_heights;
+        let is_open = heights.end == end_of_heights;
+        let mut stripes =
+            if heights.is_empty() { BTreeSet::new() } else { self.stripes_of(&heights) };
+        // Above the tip of a short chain, one scan shows that the stripes it has not reached are empty.
+        if let Some(next_turn) = height_in(&heights.start).map(|start| start.0 / TURN_BLOCKS + 1)
+            && is_open
+            && next_turn < STRIPES - 1
+        {
+            let unreached = stripe_of(Height(next_turn * TURN_BLOCKS));
+            if scan(vec![letter, unreached]..vec![letter, u8::MAX], 1)?.is_empty() {
+                stripes.retain(|stripe| *stripe < unreached);
+            }
+        }
+        for stripe in stripes {
             let end =
                 if is_open { vec![letter, stripe + 1] } else { in_stripe(&heights.end, stripe) };
             let mut stored = in_stripe(&heights.start, stripe)..end;
