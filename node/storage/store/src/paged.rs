@@ -10,6 +10,7 @@
 //! | [`extent`] | encrypts pages, and names them in TiKV |
 //! | [`cache`] | keeps pages that were read on the volume |
 //! | [`batch`] | gets the pages of many reads with one call |
+//! | [`rehearsal`] | does so in advance for the rows of a page, also with their transactions |
 //! | [`resume_point`] | lists the files from which an empty volume continues |
 //! | [`garbage`] | deletes the pages that no file and no resume point names |
 //!
@@ -26,6 +27,7 @@ mod file;
 mod garbage;
 mod local;
 mod map;
+mod rehearsal;
 mod resume_point;
 #[cfg(feature = "testing")]
 pub mod testing;
@@ -53,6 +55,7 @@ pub(crate) use self::{
     batch::is_in_batch,
     cache::FILE as CACHE_FILE,
     extent::Pages,
+    rehearsal::{defer_part, kept_parts},
     resume_point::{KEPT_FILE as KEPT_RESUME_POINTS_FILE, restore_resume_point},
 };
 pub use self::{
@@ -60,6 +63,7 @@ pub use self::{
     file::{PagedFile, Residence},
     local::Wait,
     map::{MAP_SUFFIX, paged_name, remove_paged_file},
+    rehearsal::{REHEARSED_MAX, ReadScope, is_rehearsing, rehearse},
     resume_point::{ResumePoint, Ticket},
 };
 use self::{cache::PageCache, file::Paging, resume_point::ResumePoints};

@@ -67,6 +67,7 @@ use parking_lot::Mutex;
 
 #[cfg(feature = "testing")]
 pub(crate) use self::remote::UpdateFn;
+pub(crate) use self::remote_blocks::{BlockPart, BlockParts, RemoteBlocks};
 use self::{
     authenticated::{AuthenticatedKeys, Secret},
     background::Background,
@@ -75,7 +76,6 @@ use self::{
     mover::Mover,
     opening::OpenedKeys,
     remote::{TikvKeys, all_keys},
-    remote_blocks::RemoteBlocks,
     scrub::Scrub,
     signals::Signals,
 };
@@ -456,6 +456,10 @@ impl StoreReader for TikvStore {
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
         self.read_if_trusted(place.height, || self.blocks.transaction(place))
+    }
+
+    fn prefetch(&self, places: &[Place]) {
+        let _scope = paged::rehearse(self, places, |place| self.transaction(**place));
     }
 
     fn pruned_to(&self) -> Height {

@@ -159,7 +159,8 @@ pub trait StoreReader: Send + Sync + 'static {
         Ok(self.header(height)?.map(|header| header.time_ms))
     }
 
-    /// Announces reads of these transactions. A store that reads from a backup fetches them in the cheapest order.
+    /// Announces reads of these transactions. A store that reads from a backup fetches them in the cheapest order. One in
+    /// TiKV fetches them together, and keeps them for the caller's [`crate::paged::ReadScope`].
     fn prefetch(&self, _places: &[Place]) {}
 
     /// One transaction of a block, as it was ordered. This is cheaper than reading the block.

@@ -1,7 +1,7 @@
 //! The traits of a store for [`ChangingStore`]. Calls go to the active store. Erasing and pruning also concern the
 //! copy, which is the store that is being filled.
 //!
-//! `time_of`, `prefetch` and `dropped_to` keep their defaults. Only a store that reads from a backup overrides them,
+//! `time_of` and `dropped_to` keep their defaults. Only a store that reads from a backup overrides them,
 //! and neither kind of active store does that.
 
 use std::{
@@ -65,6 +65,7 @@ impl StoreReader for ChangingStore {
         fn block_to_index(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
         fn header(height: Height) -> Result<Option<Header>, StoreError>;
         fn transaction(place: Place) -> Result<Option<Arc<[u8]>>, StoreError>;
+        fn prefetch(places: &[Place]);
         fn locate(id: &TransactionId) -> Result<Option<Located>, StoreError>;
         fn rows(height: Height) -> Result<Rows, StoreError>;
         fn output_rows(outputs: &[OutputReference]) -> Result<Vec<Option<OutputRow>>, StoreError>;

@@ -19,7 +19,7 @@ use super::{
     },
     row::TransactionRow,
 };
-use crate::{AssetRange, OwnedOutput, OwnerRange, Spent, StoreError};
+use crate::{AssetRange, OwnedOutput, OwnerRange, Spent, StoreError, paged::read_in_batches};
 
 /// A list whose rows may be in TiKV fetches ever more of them together, because its reader may stop at any row.
 const ROWS_AHEAD_GROWTH: usize = 8;
@@ -155,17 +155,25 @@ impl Index {
         let tip = self.height();
         let mut outputs = self.outputs(owner, Height(0)..=tip, FORWARDS);
         let mut selected = Vec::new();
-        while selected.len() < most
-            && let Some(output) = outputs.next()
-        {
-            let at = output?.at;
-            let is_wanted = match spent {
-                Spent::Either => true,
-                Spent::Yes => self.is_spent(&at, tip)?,
-                Spent::No => !self.is_spent(&at, tip)?,
+        let is_wanted = |at: &OutputReference| match spent {
+            Spent::Either => Ok(true),
+            Spent::Yes => self.is_spent(at, tip),
+            Spent::No => self.is_spent(at, tip).map(|is_spent| !is_spent),
+        };
+        loop {
+            let next = outputs.by_ref().take(ROWS_AHEAD_MAX.min(most - selected.len()));
+            let next: Vec<_> =
+                next.map(|output| Ok(output?.at)).collect::<Result<_, StoreError>>()?;
+            if next.is_empty() {
+                break;
+            }
+            let verdicts = if self.rows.evicted_bytes() > 0 && !matches!(spent, Spent::Either) {
+                read_in_batches(&next, is_wanted)
+            } else {
+                next.iter().map(is_wanted).collect()
             };
-            if is_wanted {
-                selected.push(at);
+            for (at, is_wanted) in next.into_iter().zip(verdicts) {
+                selected.extend(is_wanted?.then_some(at));
             }
         }
         Ok(selected)

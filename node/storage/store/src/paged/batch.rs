@@ -16,6 +16,7 @@ use super::{
     Pager, Wait,
     cache::PageCache,
     extent::{Page, missing_page},
+    rehearsal::{defer_pages, has_kept_pages, is_rehearsing, kept_page},
 };
 use crate::{StoreError, together::read_on_threads};
 
@@ -54,7 +55,7 @@ pub fn read_in_batches<T: Sync, R: Send>(items: &[T], read: impl Fn(&T) -> R + S
 
 /// Whether this thread runs a read of a batch.
 pub(crate) fn is_in_batch() -> bool {
-    BATCH.with_borrow(Option::is_some)
+    BATCH.with_borrow(Option::is_some) || is_rehearsing()
 }
 
 fn run_batch<T: Sync, R: Send>(items: &[T], read: &(impl Fn(&T) -> R + Sync)) -> Vec<R> {
@@ -62,7 +63,13 @@ fn run_batch<T: Sync, R: Send>(items: &[T], read: &(impl Fn(&T) -> R + Sync)) ->
     let mut results: Vec<_> = items.iter().map(|_| None).collect();
     let mut pending: Vec<_> = (0..items.len()).collect();
     while !pending.is_empty() {
-        let attempts = read_on_threads(&pending, |&index| batch.attempt(|| read(&items[index])));
+        let attempt = |&index: &usize| batch.attempt(|| read(&items[index]));
+        // Only this thread sees the pages of its rehearsals.
+        let attempts = if has_kept_pages() {
+            pending.iter().map(attempt).collect()
+        } else {
+            read_on_threads(&pending, attempt)
+        };
         for (&index, result) in pending.iter().zip(attempts) {
             results[index] = result;
         }
@@ -133,7 +140,7 @@ impl Pager {
         caching: Caching,
     ) -> io::Result<Vec<Vec<u8>>> {
         let cached = |page| (caching == Caching::On).then(|| self.cache.get(page, wait)).flatten();
-        let contents: Vec<_> = pages.iter().map(cached).collect();
+        let contents: Vec<_> = pages.iter().map(|page| kept_page(page, || cached(page))).collect();
         let uncached = pages.iter().zip(&contents).filter(|(_, content)| content.is_none());
         let uncached: Vec<_> = uncached.map(|(page, _)| *page).collect();
         let fetched = if uncached.is_empty() {
@@ -143,6 +150,7 @@ impl Pager {
         } else if let Some(batch) = BATCH.with_borrow(Clone::clone) {
             batch.take(self, &uncached)?
         } else {
+            defer_pages(self, &uncached)?;
             let is_scan = pages.len() > CACHED_READ_PAGES_MAX;
             self.fetch(&uncached, if is_scan { Caching::Off } else { caching })?
         };

@@ -5,27 +5,25 @@
 //! rewrite stores a new *version* of the block under a new key. A *damaged* block cannot be read. A *distrusted*
 //! block can, but one of its transactions is marked as erased without proof. A peer supplies both again.
 
+mod parts;
+
 use std::{
     borrow::Cow,
     collections::{BTreeSet, HashMap, VecDeque},
-    ops::Range,
     sync::Arc,
 };
 
-use cairn_ledger::{
-    block::{self, Block, Header, Place},
-    genesis::Genesis,
-    ids::Height,
-};
+use cairn_ledger::{block::Block, genesis::Genesis, ids::Height};
 use cairn_tikv::{Pair, TreeKey};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
+use self::parts::LentParts;
+pub(crate) use self::parts::{BlockPart, BlockParts};
 use super::{
     authenticated::AuthenticatedKeys,
     batch::ReadAhead,
     families::{
-        block_rows,
-        blocks::{self, PIECE_BYTES},
+        block_rows, blocks,
         ends::{self, TransactionEnds},
     },
     keyring::{BlockKey, BlockVersion, ENCRYPTED, Keyring},
@@ -40,7 +38,7 @@ const READERS_MAX: usize = 6;
 
 /// The blocks of one validator. Keys above the pinned tip are no blocks, so readers compare a height
 /// with the tip first.
-pub(super) struct RemoteBlocks {
+pub(crate) struct RemoteBlocks {
     genesis: Arc<Genesis>,
     tikv: Arc<AuthenticatedKeys>,
     /// Held from reading a block until writing it again, so that no erased data returns.
@@ -50,6 +48,7 @@ pub(super) struct RemoteBlocks {
     cache: Mutex<BlockCache>,
     /// Where the latest reads have ended, with the blocks that they have read ahead. The oldest comes first.
     readers: Mutex<VecDeque<ReadAhead>>,
+    lent: LentParts,
     /// Readable blocks with a false mark of erasure.
     distrusted: Mutex<BTreeSet<Height>>,
     /// Blocks that could not be read.
@@ -66,6 +65,7 @@ impl RemoteBlocks {
             reading: RwLock::default(),
             cache: Mutex::default(),
             readers: Mutex::default(),
+            lent: LentParts::default(),
             distrusted: Mutex::default(),
             damaged: Mutex::default(),
             counts: Mutex::default(),
@@ -122,67 +122,6 @@ impl RemoteBlocks {
         self.tikv.read_block(height, &self.genesis)
     }
 
-    /// Reads only the first piece of a block.
-    pub(super) fn header(&self, height: Height) -> Result<Header, StoreError> {
-        if let Some(block) = self.cache.lock().get(height) {
-            return Ok(block.header.clone());
-        }
-        let _reading = self.reading.read();
-        let key = blocks::key(height, 0);
-        let version = self.tikv.keyring.version(height)?;
-        let Some(value) = self.read_rows(version, [key.clone()])?.remove(&key) else {
-            return Err(self.tikv.damage_error(&key, "a block is not there"));
-        };
-        let header = blocks::decode_piece(&value).and_then(|piece| block::front(&piece.bytes));
-        header.map_err(self.tikv.decode_error(&key))
-    }
-
-    /// Reads only the pieces that contain a transaction. `None` if the block has fewer transactions.
-    pub(super) fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
-        if let Some(block) = self.cache.lock().get(place.height) {
-            return Ok(block.body.get(place.index as usize).cloned());
-        }
-        let _reading = self.reading.read();
-        let key = ends::key(place.height);
-        let version = self.tikv.keyring.version(place.height)?;
-        let Some(value) = self.read_rows(version, [key.clone()])?.remove(&key) else {
-            return Err(self.tikv.damage_error(&key, "the ends of a block are not there"));
-        };
-        let ends = TransactionEnds::decode(&value).map_err(self.tikv.decode_error(&key))?;
-        let Some(range) = ends.transaction_range(place.index) else { return Ok(None) };
-        let bytes = self.read_range(version, place.height, &range)?;
-        if bytes.len() != range.len() {
-            let what = "the ends of a block are not those of its pieces";
-            return Err(self.tikv.damage_error(&key, what));
-        }
-        Ok(Some(bytes.into()))
-    }
-
-    /// Reads a range of bytes of an encoded block. The result is shorter if a piece ends early.
-    fn read_range(
-        &self,
-        version: BlockVersion,
-        height: Height,
-        range: &Range<usize>,
-    ) -> Result<Vec<u8>, StoreError> {
-        let numbers = range.start / PIECE_BYTES..range.end.div_ceil(PIECE_BYTES);
-        // `TransactionEnds::decode` keeps the range within `PIECES_MAX` pieces, so the conversion cannot fail.
-        let piece_key = |number: usize| blocks::key(height, number.try_into().unwrap_or(u16::MAX));
-        let rows = self.read_rows(version, numbers.clone().map(piece_key))?;
-        let mut bytes = Vec::with_capacity(range.len());
-        for number in numbers {
-            let key = piece_key(number);
-            let missing = || self.tikv.damage_error(&key, "a piece of a block is not there");
-            let value = rows.get(&key).ok_or_else(missing)?;
-            let piece = blocks::decode_piece(value).map_err(|_| missing())?.bytes;
-            let piece_start = number * PIECE_BYTES;
-            let start = range.start.saturating_sub(piece_start);
-            let end = piece.len().min(range.end - piece_start);
-            bytes.extend_from_slice(piece.get(start..end).ok_or_else(missing)?);
-        }
-        Ok(bytes)
-    }
-
     /// The bytes of blocks up to the end of their transactions; 0 for a missing or damaged block.
     pub(super) fn read_sizes(
         &self,
@@ -196,16 +135,6 @@ impl RemoteBlocks {
         let values = self.tikv.get_authentic(keys.clone())?;
         let size = |key: &Vec<u8>| Some(TransactionEnds::decode(values.get(key)?).ok()?.bytes());
         Ok(keys.iter().map(|key| size(key).unwrap_or(0)).collect())
-    }
-
-    /// Reads and decrypts the rows of a block that exist.
-    fn read_rows(
-        &self,
-        version: BlockVersion,
-        keys: impl IntoIterator<Item = Vec<u8>>,
-    ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
-        let stored = self.tikv.get_many(keys.into_iter().map(|key| version.key(&key)).collect())?;
-        Ok(stored.into_iter().filter_map(|pair| version.to_row(pair)).collect())
     }
 
     /// The rows of a certified block for the index. Invalid content is damage.
@@ -324,6 +253,7 @@ impl RemoteBlocks {
         let _no_readers = self.reading.write();
         *self.cache.lock() = BlockCache::default();
         self.readers.lock().clear();
+        self.lent.clear();
         changed
     }
 

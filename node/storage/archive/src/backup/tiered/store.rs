@@ -11,7 +11,8 @@ use cairn_ledger::{
 use cairn_store::{
     AssetRange, BlockTree, Located, Maintenance, OwnedOutput, OwnerRange, Rows, Snapshots, Spent,
     Store, StoreError, StoreReader, StoreStatus, StoreWriter, TipAndState, UnspentList,
-    UnspentPart, UnspentRange, forward, paged::Pager,
+    UnspentPart, UnspentRange, forward,
+    paged::{Pager, is_rehearsing},
 };
 use tokio::sync::watch;
 
@@ -38,7 +39,10 @@ fn filling(at: Height, to: Height) -> String {
 impl StoreReader for TieredStore {
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         match self.store.block(height) {
-            Err(StoreError::Pruned { .. }) => self.dropped_block_or_copy(height).map(Some),
+            // A rehearsal is for TiKV, and would download twice.
+            Err(StoreError::Pruned { .. }) if !is_rehearsing() => {
+                self.dropped_block_or_copy(height).map(Some)
+            }
             read => read,
         }
     }
@@ -60,7 +64,7 @@ impl StoreReader for TieredStore {
 
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
         match self.store.header(height) {
-            Err(StoreError::Pruned { .. }) => {
+            Err(StoreError::Pruned { .. }) if !is_rehearsing() => {
                 let copied = self.own_copy(height).map(|it| it.header.clone());
                 copied.map_or_else(|| self.dropped_header(height), Ok).map(Some)
             }
@@ -77,7 +81,7 @@ impl StoreReader for TieredStore {
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
         match self.store.transaction(place) {
-            Err(StoreError::Pruned { .. }) => self
+            Err(StoreError::Pruned { .. }) if !is_rehearsing() => self
                 .dropped_transaction(place)
                 .or_else(|error| self.open_election(place).map(Some).ok_or(error)),
             read => read,
@@ -86,6 +90,7 @@ impl StoreReader for TieredStore {
 
     fn prefetch(&self, places: &[Place]) {
         self.read_dropped(places);
+        self.store.prefetch(places);
     }
 
     fn dropped_to(&self) -> Height {

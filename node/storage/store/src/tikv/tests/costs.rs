@@ -5,9 +5,13 @@ use std::cell::Cell;
 use super::*;
 use crate::{
     derive_changes,
+    paged::{ReadScope, rehearse},
     scrub_position::PositionFile,
     snapshot_parts,
-    tikv::scrub::{Pass, schedule::Resumed},
+    tikv::{
+        scrub::{Pass, schedule::Resumed},
+        stripes::{in_stripe, stripe_of},
+    },
 };
 
 const BLOCKS: u64 = 600;
@@ -196,7 +200,7 @@ fn a_scrub_continues_after_each_restart_and_remembers_damaged_blocks() {
 #[test]
 fn after_a_damaged_row_the_scrub_follows_the_start_and_after_a_divergence_it_precedes_it() {
     let chain = SmallBlocks::stored(BLOCKS);
-    let key = families::ends::key(Height(500));
+    let key = in_stripe(&families::ends::key(Height(500)), stripe_of(Height(500)));
     chain.keys.rows.lock().remove(&key);
     let place = Place { height: Height(500), index: 0 };
     assert!(matches!(chain.open().transaction(place), Err(StoreError::Damaged { .. })));
@@ -249,4 +253,73 @@ fn sizes_are_exact_and_older_ones_are_not_read() {
         let prunable = store.prune_height_for(kept / 2);
         assert_eq!(chain.calls(|| assert_eq!(store.prune_height_for(kept / 2), prunable)), 0);
     }
+}
+
+/// A stopped store with blocks of so many assets of 1 KB, and each of them with its place.
+fn stored_assets(blocks: u64, assets: u32) -> (SmallBlocks, Vec<(Place, Signed)>) {
+    let chain = SmallBlocks::new(0);
+    let store = chain.open();
+    let mut all = Vec::new();
+    for height in (1..=blocks).map(Height) {
+        let note = |index| format!("{height} {index} {}", "x".repeat(500));
+        let sign = |index| create(&key(1), &note(index), &[(&[key(1).public()], 1)]);
+        let signed =
+            Vec::from_iter((0..assets).map(|index| (Place { height, index }, sign(index))));
+        chain
+            .federation
+            .commit(&store, &Vec::from_iter(signed.iter().map(|it| it.1.bytes.clone())));
+        all.extend(signed);
+    }
+    store.stop();
+    drop(store);
+    (chain, all)
+}
+
+#[test]
+fn a_page_takes_two_calls_and_reads_each_piece_once() {
+    for (blocks, assets, step) in [(100, 1, 1), (1, 400, 4)] {
+        let (chain, all) = stored_assets(blocks, assets);
+        let store = chain.open();
+        // The start may have cached blocks.
+        store.blocks.destroy_keys_through(Height(0)).unwrap();
+        let page = Vec::from_iter(all.iter().step_by(step));
+        let read = || {
+            for (place, signed) in &page {
+                assert_eq!(store.transaction(*place).unwrap().unwrap(), signed.bytes);
+                assert_eq!(store.header(place.height).unwrap().unwrap().height, place.height);
+            }
+        };
+        assert!(chain.calls(read) >= 200);
+        chain.keys.read_bytes.store(0, Ordering::SeqCst);
+        let _scope = ReadScope::enter();
+        let places = Vec::from_iter(page.iter().map(|(place, _)| *place));
+        assert!(chain.calls(|| store.prefetch(&places)) <= 2);
+        assert_eq!(chain.calls(read), 0);
+        let rows =
+            chain.keys.copy().into_iter().filter(|(key, _)| families::LETTERS.contains(&key[0]));
+        let stored: u64 = rows.map(|(_, value)| value.len() as u64).sum();
+        assert!(chain.keys.read_bytes.load(Ordering::SeqCst) <= stored);
+    }
+}
+
+#[test]
+fn what_a_reader_keeps_goes_with_the_keys_and_hides_no_error() {
+    let (chain, all) = stored_assets(8, 1);
+    let store = chain.open();
+    store.blocks.destroy_keys_through(Height(0)).unwrap();
+    let places = Vec::from_iter(all.iter().map(|(place, _)| *place));
+    chain.keys.rows.lock().remove(&families::blocks::key(Height(3), 0));
+    let _scope = rehearse(&store, &places, |place| store.transaction(**place));
+    assert_eq!(store.damaged(), []);
+    assert_eq!(chain.calls(|| drop(store.transaction(places[5]))), 0);
+    assert!(matches!(store.transaction(places[2]), Err(StoreError::Damaged { .. })));
+    store.blocks.distrust(Height(4));
+    assert!(matches!(store.transaction(places[3]), Err(StoreError::Damaged { .. })));
+    store.prune(Height(2)).unwrap();
+    assert!(matches!(store.transaction(places[0]), Err(StoreError::Pruned { .. })));
+    assert!(matches!(store.header(Height(1)), Err(StoreError::Pruned { .. })));
+
+    chain.keys.fails_gets.store(true, Ordering::SeqCst);
+    store.prefetch(&places);
+    assert!(matches!(store.transaction(places[5]), Err(StoreError::Unreachable(_))));
 }
