@@ -367,7 +367,12 @@ impl Api {
         read: impl FnOnce(&Query) -> Result<T, ApiError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let query = Arc::clone(&self.query);
-        match tokio::task::spawn_blocking(move || read(&query)).await {
+        match tokio::task::spawn_blocking(move || {
+            let _scope = cairn_query::ReadScope::enter();
+            read(&query)
+        })
+        .await
+        {
             Ok(result) => result,
             // The read has panicked, or the runtime is stopping.
             Err(_) => Err(ApiError::Internal("a read was given up".to_owned())),

@@ -59,8 +59,7 @@ pub(super) fn summaries(query: &Query, first: Height, most: usize) -> Result<Mar
         return Err(StoreError::Pruned { to });
     }
     let heights = (to.0 + 1..=first.0).rev().take(most).map(Height);
-    let headers = heights.filter_map(|height| query.header(height).transpose());
-    let headers = headers.collect::<Result<Vec<_>, _>>()?;
+    let headers = query.headers(&Vec::from_iter(heights))?;
     Ok(html! {
         table {
             thead { tr { th { "Block" } th { "Time" } th { "Transactions" } th.extra { "Proposed by" } } }

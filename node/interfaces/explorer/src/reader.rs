@@ -82,6 +82,7 @@ pub(super) async fn read<T: Send + 'static>(
         available(newest_searchable_height(api).await)?.map(|indexed| indexed.min(height));
     let api = Arc::clone(api);
     let made = tokio::task::spawn_blocking(move || {
+        let _scope = cairn_query::ReadScope::enter();
         let (is_paper, has_searched, has_sealed, names, assets, rules, links, states) =
             Default::default();
         make(&mut Reader {
@@ -184,6 +185,13 @@ impl Reader {
         let stored = (!selection.needs_index()).then_some(self.height);
         let Some(as_of) = self.indexed.or(stored) else { return Ok(None) };
         let answer = self.api.search.select(&Selection { as_of, ..selection });
+        if let Ok(page) = &answer {
+            // The scope of the whole page keeps what is fetched.
+            let query = self.query();
+            let _scope = query.rehearse(&page.found.rows, |row| {
+                (query.body_of(row.place), query.time_of(row.place.height))
+            });
+        }
         available(answer.map(|it| it.found).map_err(ApiError::from))
     }
 

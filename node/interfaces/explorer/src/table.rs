@@ -149,6 +149,7 @@ impl Table {
         if page.rows.is_empty() {
             filters::check_paths(reader, &selection)?;
         }
+        let _scope = Line::rehearse(reader, &page.rows);
         let lines = page.rows.iter().map(|row| Line::of(reader, row));
         let lines = lines.collect::<Result<Vec<_>, _>>()?;
         lines.iter().for_each(|it| add_columns(&it.data(), &[], &mut columns, COLUMNS_MAX + 1));
@@ -306,6 +307,15 @@ impl Table {
 }
 
 impl Line {
+    /// Fetches together what [`Self::of`] reads for most rows.
+    fn rehearse(reader: &Reader, rows: &[Row]) -> cairn_query::ReadScope {
+        let query = reader.query();
+        query.rehearse(rows, |row| {
+            let asset = present_asset(query, row.place, row.body.as_ref(), reader.height)?.value;
+            is_circulating(query, &asset.id, reader.height)
+        })
+    }
+
     fn of(reader: &Reader, row: &Row) -> Result<Self, ApiError> {
         let query = reader.query();
         let height = reader.height;

@@ -14,7 +14,7 @@ mod sorted;
 mod walk;
 
 use cairn_query::At;
-use cairn_store::StoreReader;
+use cairn_store::{StoreReader, paged::ReadScope};
 
 use self::reader::RowReader;
 use crate::{
@@ -31,6 +31,7 @@ pub(super) fn find_page(
     index: Option<&Index>,
     selection: &Selection,
 ) -> Result<At<Page>, SearchError> {
+    let _scope = ReadScope::enter();
     let after = selection.start_after()?;
     let snapshot = index.map(Index::snapshot).transpose()?;
     let mut height = match &snapshot {
@@ -90,11 +91,12 @@ pub(super) fn count_rows(
         "too many transactions would have to be read to count them: add a condition with =, or dates",
     )?;
     let mut reader = RowReader::new(store, selection, None, snapshot.height);
-    reader.prefetch(matches.doubtful.iter().map(|document| document.place));
     let mut count = matches.certain;
-    for document in matches.doubtful {
-        count += reader.read_rows(document.place, None)?.len() as u64;
-    }
+    let places = Vec::from_iter(matches.doubtful.iter().map(|document| document.place));
+    reader.read_each(&places, |reader, at| {
+        count += reader.read_rows(places[at], None)?.len() as u64;
+        Ok(())
+    })?;
     Ok(count)
 }
 

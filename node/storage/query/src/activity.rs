@@ -31,6 +31,9 @@ impl Query {
         {
             cached.clear();
         }
+        let is_new = |height: &Height| cached.binary_search_by_key(height, |it| it.height).is_err();
+        let new = (first..=as_of.0).map(Height).filter(is_new);
+        let _scope = self.rehearse(new, |height| self.header(*height));
         let mut blocks = Vec::new();
         for height in (first..=as_of.0).map(Height) {
             match cached.binary_search_by_key(&height, |block| block.height) {

@@ -29,6 +29,12 @@ impl Query {
         self.store.header(height)
     }
 
+    /// The headers of those blocks that are stored.
+    pub fn headers(&self, heights: &[Height]) -> Result<Vec<Header>, StoreError> {
+        let _scope = self.rehearse(heights, |height| self.header(**height));
+        heights.iter().filter_map(|height| self.header(*height).transpose()).collect()
+    }
+
     /// A block with all its transactions and its certificate.
     pub fn whole_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         self.read_block(height)
@@ -133,6 +139,11 @@ impl Query {
     ) -> Result<Vec<Option<TransactionId>>, StoreError> {
         let reads = Reads { transactions: Vec::new(), outputs };
         let view = self.store.view(&reads)?;
+        let spent = view.outputs.values().filter_map(|state| match state {
+            OutputState::Spent(spender) => Some(spender),
+            _ => None,
+        });
+        let _scope = self.rehearse(spent, |spender| self.store.locate(spender));
         let mut spenders = Vec::with_capacity(reads.outputs.len());
         for output in &reads.outputs {
             spenders.push(match view.outputs.get(output) {

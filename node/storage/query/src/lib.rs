@@ -51,11 +51,12 @@ pub use checks::Checks;
 pub use visible::KnownErasures;
 
 use cairn_history::History;
-use cairn_store::{Located, StoreReader};
+use cairn_store::{Located, StoreReader, paged};
 // Types of the store that callers of this module need.
 pub use cairn_store::{
     AssetRange, OutputPlace, Spent, StoreError, UnspentList, UnspentOutput, UnspentPart,
     UnspentRange,
+    paged::{REHEARSED_MAX, ReadScope},
 };
 
 /// Maximum number of results of a search. API v2 returns longer lists in pages.
@@ -287,6 +288,45 @@ impl Query {
     /// then.
     pub fn body_of(&self, place: Place) -> Result<Arc<[u8]>, StoreError> {
         self.store.transaction(place)?.ok_or_else(|| missing_at(place))
+    }
+
+    /// Lets the reads for the rows of a page share their calls to TiKV: see [`paged::rehearse`]. `read` must have no
+    /// effect. The caller keeps the scope until it has read the rows.
+    pub fn rehearse<T, R>(
+        &self,
+        items: impl IntoIterator<Item = T>,
+        read: impl FnMut(&T) -> R,
+    ) -> ReadScope {
+        paged::rehearse(&*self.store, items, read)
+    }
+
+    /// Like [`Self::rehearse`], for a page that ends at `bytes_max`. `read` returns the bytes of a row.
+    pub fn rehearse_up_to<T>(
+        &self,
+        bytes_max: usize,
+        items: impl IntoIterator<Item = T>,
+        mut read: impl FnMut(&T) -> Result<usize, StoreError>,
+    ) -> ReadScope {
+        let mut bytes = 0;
+        self.rehearse(items, |item| {
+            if bytes <= bytes_max {
+                bytes += read(item).unwrap_or(0);
+            }
+        })
+    }
+
+    /// [`Self::body_of`] for each place. The transactions that follow come from TiKV together.
+    pub fn bodies_of(
+        &self,
+        places: &[Place],
+    ) -> impl Iterator<Item = Result<Arc<[u8]>, StoreError>> {
+        places.chunks(REHEARSED_MAX).flat_map(move |places| {
+            let scope = self.rehearse(places, |place| self.body_of(**place));
+            places.iter().map(move |place| {
+                let _scope = &scope;
+                self.body_of(*place)
+            })
+        })
     }
 
     /// Height, id and time of the last stored block.

@@ -160,7 +160,7 @@ impl Query {
         places: &[Place],
         is_wanted: impl Fn(&[u8]) -> bool,
     ) -> Result<Transactions, StoreError> {
-        let bodies = places.iter().map(|place| self.body_of(*place));
+        let bodies = self.bodies_of(places);
         let wanted_or_failed = bodies.filter(|body| match body {
             Ok(bytes) => is_wanted(bytes),
             Err(_) => true,

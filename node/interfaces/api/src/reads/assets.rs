@@ -201,6 +201,11 @@ pub fn read_history(
         return Ok(None);
     }
     let places = query.transactions_along(id, range)?;
+    let mut rehearsing = HistoryReader::new(query, as_of);
+    let _scope = query.rehearse_up_to(PAGE_BYTES_MAX, &places, |place| {
+        let before = rehearsing.bytes;
+        rehearsing.read_transaction(**place).map(|_| rehearsing.bytes - before)
+    });
     let mut reader = HistoryReader::new(query, as_of);
     let mut transactions = Vec::new();
     for (index, place) in places.iter().enumerate() {
@@ -267,6 +272,11 @@ impl<'a> HistoryReader<'a> {
             _ => None,
         };
 
+        let spent = stored.inputs.iter().filter_map(|input| input.fulfills.as_ref());
+        let unread = spent.map(|it| it.transaction_id).filter(|id| !self.outputs.contains_key(id));
+        let _scope = self.query.rehearse(unread, |id| {
+            self.query.committed_at(id, self.as_of)?.map(|it| self.query.body_of(it)).transpose()
+        });
         let mut inputs = Vec::with_capacity(stored.inputs.len());
         for Input { owners_before, fulfills, .. } in stored.inputs {
             let spent = match &fulfills {

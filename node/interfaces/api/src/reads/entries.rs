@@ -26,6 +26,11 @@ pub fn complete_movements(
     movements: &[Movement],
     bytes_max: usize,
 ) -> Result<Vec<StatementEntry>, StoreError> {
+    let _scope = query.rehearse_up_to(bytes_max, movements, |movement| {
+        let place = Place { height: movement.decided.height, index: movement.decided.index };
+        let rules = asset_rules(query, movement.asset_id, place.height);
+        rules.and(query.body_of(place)).map(|body| body.len())
+    });
     let mut entries = Vec::new();
     let mut bytes = 0;
     let mut decimals_by_asset = BTreeMap::new();

@@ -27,7 +27,7 @@ use super::{
 const ANCESTORS_MAX: usize = 256;
 
 /// Reads the states of the assets of one answer, which has one height. It reads each class and each ancestor once.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct StateReader {
     rules: HashMap<ClassKey, Arc<RegisterRules>>,
     /// `None` for an ancestor that is pruned.
@@ -36,7 +36,7 @@ pub struct StateReader {
     ancestor_bytes: usize,
 }
 
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct ClassKey {
     name: String,
     version: u32,

@@ -25,7 +25,7 @@ use serde_json::value::RawValue;
 use super::owners::Owners;
 
 /// The parts of a committed transaction that responses contain.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 pub struct StoredTransaction {
     /// The id as it is written in the transaction.
     pub id: TransactionId,
@@ -54,7 +54,7 @@ pub struct StoredTransaction {
     pub size_bytes: usize,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 struct AssetField {
     #[serde(default)]
     id: Option<TransactionId>,
@@ -63,7 +63,7 @@ struct AssetField {
 }
 
 /// An input: the output that it spends, the owners of that output, and their signatures.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 pub struct Input {
     fulfillment: String,
     /// The owners of the output, or the issuers. Under a threshold not all have signed.
@@ -74,7 +74,7 @@ pub struct Input {
 }
 
 /// An output and its owners.
-#[derive(Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 pub struct Output {
     /// The number of shares in decimal digits.
     pub amount: String,

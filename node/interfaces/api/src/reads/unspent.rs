@@ -93,6 +93,7 @@ fn describe_outputs(
     for of_one_transaction in outputs.chunk_by_mut(|left, right| left.place == right.place) {
         of_one_transaction.reverse();
     }
+    let _scope = query.rehearse(&outputs, |output| query.escrow_of(output));
     let mut described = Vec::with_capacity(outputs.len());
     for output in &outputs {
         let public_keys: Vec<_> = output.row.owners.iter().map(ToString::to_string).collect();

@@ -84,12 +84,12 @@ fn read_documents(
 ) -> Result<Documents, StoreError> {
     let mut json = vec![b'['];
     let mut is_complete = true;
-    for place in places {
+    for body in query.bodies_of(places) {
         if json.len() >= ROWS_BYTES_MAX {
             is_complete = false;
             break;
         }
-        if let Some(document) = collection_document(collection, &query.body_of(*place)?) {
+        if let Some(document) = collection_document(collection, &body?) {
             if json.len() > 1 {
                 json.push(b',');
             }

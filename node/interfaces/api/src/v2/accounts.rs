@@ -100,16 +100,13 @@ async fn get_balances(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, 
 
     let Listed { items: balances, next } = read_balances(api, &mut request, owner, asset).await?;
     let completing = api.read_blocking(move |query| {
-        let mut rows = Vec::new();
-        for balance in balances {
-            if let Some(class) = &class
-                && !is_of_class(query, balance.asset_id, class)?
-            {
-                continue;
-            }
-            rows.push(BalanceRow::read(query, owner, balance, as_of, with_holding)?);
-        }
-        Ok(rows)
+        let read_row = |balance: &Balance| match &class {
+            Some(class) if !is_of_class(query, balance.asset_id, class)? => Ok(None),
+            _ => BalanceRow::read(query, owner, *balance, as_of, with_holding).map(Some),
+        };
+        let _scope = query.rehearse(&balances, |balance| read_row(balance));
+        let rows = balances.iter().filter_map(|balance| read_row(balance).transpose());
+        Ok(rows.collect::<Result<Vec<_>, StoreError>>()?)
     });
     let items = completing.await?;
     Ok(request.page_response(Listed { items, next }))
@@ -348,6 +345,8 @@ async fn get_escrows(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, A
     let Listed { items: escrows, next } =
         api.read_accounts(as_of, move |accounts| accounts.escrows(&party, from, limit)).await?;
     let completing = api.read_blocking(move |query| {
+        let _scope =
+            query.rehearse(&escrows, |it| entries::complete_escrow(query, (*it).clone(), as_of));
         let mut items = Vec::with_capacity(escrows.len());
         for escrow in escrows {
             items.push(entries::complete_escrow(query, escrow, as_of)?);

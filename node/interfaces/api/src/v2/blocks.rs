@@ -104,12 +104,8 @@ async fn list_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     });
 
     let reading = api.read_blocking(move |query| {
-        let mut items = Vec::new();
-        for row in 0..row_count {
-            if let Some(header) = query.header(height_of_row(row))? {
-                items.push(summarize(&header, query));
-            }
-        }
+        let headers = query.headers(&Vec::from_iter((0..row_count).map(height_of_row)))?;
+        let items = headers.iter().map(|header| summarize(header, query)).collect();
         Ok(to_json(&Page { as_of, items, next_cursor, explain: None }))
     });
     let text = reading.await?;

@@ -13,7 +13,7 @@ use axum::{
 };
 use cairn_api_types::{Count, Explain, Page};
 use cairn_ledger::ids::Height;
-use cairn_query::{At, Query, StoreError};
+use cairn_query::{At, Query, ReadScope, StoreError};
 use cairn_search::{Explanation, PageToken, Row, Selection};
 use serde::Serialize;
 
@@ -82,7 +82,10 @@ impl List {
         self,
         api: &Arc<Api>,
         uri: &Uri,
-        read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError> + Send + 'static,
+        read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError>
+        + Clone
+        + Send
+        + 'static,
     ) -> Result<Response, ApiError> {
         self.page_with_completion(api, uri, read_item, |_: &Query, items: Vec<T>| Ok(items)).await
     }
@@ -92,7 +95,10 @@ impl List {
         self,
         api: &Arc<Api>,
         uri: &Uri,
-        read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError> + Send + 'static,
+        read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError>
+        + Clone
+        + Send
+        + 'static,
         complete: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError> + Send + 'static,
     ) -> Result<Response, ApiError> {
         let parameters = self.parse_parameters(uri, PAGING)?;
@@ -158,6 +164,7 @@ impl List {
         let api = Arc::clone(api);
         let narrow = self.narrow;
         let searching = tokio::task::spawn_blocking(move || {
+            let _scope = ReadScope::enter();
             let mut selection = criteria.resolve(&api.query, height)?;
             narrow(&api.query, &mut selection)?;
             // A path such as `asset.data.colour` for `asset.colour` is an error with advice, so that the mistake does
@@ -236,11 +243,17 @@ impl PageReader<'_> {
     fn read<T, U: Serialize>(
         &self,
         mut selection: Selection,
-        mut read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError>,
+        mut read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError> + Clone,
         complete: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError>,
     ) -> Result<String, ApiError> {
         let as_of = selection.as_of;
         let mut page = self.api.search.select(&selection)?.found;
+        // A copy rehearses, because what a reader has read before counts towards the size of the page.
+        let mut copy = read_item.clone();
+        let query = &*self.api.query;
+        let _scope = query.rehearse_up_to(PAGE_BYTES_MAX, &page.rows, |row| {
+            Ok(copy(query, row, as_of)?.text_bytes)
+        });
         let mut items = Vec::with_capacity(page.rows.len());
         let mut bytes = 0;
         let mut rows_read = 0;
@@ -249,7 +262,7 @@ impl PageReader<'_> {
             if bytes > PAGE_BYTES_MAX {
                 break;
             }
-            let RowItem { item, read_bytes, text_bytes } = read_item(&self.api.query, row, as_of)?;
+            let RowItem { item, read_bytes, text_bytes } = read_item(query, row, as_of)?;
             // The rows for the outputs of one transaction follow each other. Only the first row reads the transaction.
             let is_same_transaction = previous_place == Some(row.place);
             bytes += if is_same_transaction { text_bytes } else { read_bytes };

@@ -18,7 +18,7 @@ use cairn_ledger::{
     limits::OUTPUTS_MAX,
     rules::{OutputState, Reads},
 };
-use cairn_query::{Query, StoreError, UnspentOutput};
+use cairn_query::{Query, REHEARSED_MAX, StoreError, UnspentOutput};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -107,25 +107,32 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn look_up(mut self, lookup: &Lookup) -> Result<LookupAnswer, StoreError> {
         let as_of = self.as_of;
-        let mut reports_by_id = Vec::with_capacity(lookup.ids.len());
-        for id in &lookup.ids {
-            reports_by_id.push(self.report_if_committed(*id)?);
-        }
+        let reports_by_id = self.reports(&Vec::from_iter(lookup.ids.iter().copied().map(Some)))?;
         // The state has a row for each used key. The transaction that has used the key counts as the row's spender.
         let rows = lookup
             .idempotency_keys
             .iter()
             .map(|key| IdempotencyKey { payer: key.payer, hash: key.key }.row());
-        let mut reports_by_key = Vec::with_capacity(lookup.idempotency_keys.len());
-        for spender in self.query.spenders(rows.collect(), as_of)? {
-            let report = match spender {
-                Some(id) => self.report_if_committed(id)?,
-                None => None,
-            };
-            reports_by_key.push(report);
-        }
+        let reports_by_key = self.reports(&self.query.spenders(rows.collect(), as_of)?)?;
         let result = LookupResult { ids: reports_by_id, idempotency_keys: reports_by_key, as_of };
         Ok(LookupAnswer { result, pruned_outputs: self.pruned_outputs })
+    }
+
+    fn reports(
+        &mut self,
+        ids: &[Option<TransactionId>],
+    ) -> Result<Vec<Option<Report>>, StoreError> {
+        let (query, as_of) = (self.query, self.as_of);
+        let mut reports = Vec::with_capacity(ids.len());
+        for ids in ids.chunks(REHEARSED_MAX) {
+            let _scope = query.rehearse(ids.iter().flatten(), |id| {
+                query.committed_at(id, as_of)?.map(|place| query.body_of(place)).transpose()
+            });
+            for id in ids {
+                reports.push(id.map_or(Ok(None), |id| self.report_if_committed(id))?);
+            }
+        }
+        Ok(reports)
     }
 
     fn report_if_committed(&mut self, id: TransactionId) -> Result<Option<Report>, StoreError> {

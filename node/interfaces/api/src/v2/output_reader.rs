@@ -11,6 +11,7 @@ use super::lists::RowItem;
 use crate::reads::stored::{StoredTransaction, decision_time};
 
 /// Reads the outputs of one page. It reads each transaction and each asset only once.
+#[derive(Clone)]
 pub(super) struct OutputReader {
     /// Whether the outputs get the origin of their asset.
     with_asset: bool,
@@ -20,6 +21,7 @@ pub(super) struct OutputReader {
     assets: HashMap<TransactionId, AssetFields>,
 }
 
+#[derive(Clone)]
 struct CachedTransaction {
     place: Place,
     stored: StoredTransaction,

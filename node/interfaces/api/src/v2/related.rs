@@ -95,7 +95,9 @@ async fn get_group(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiE
             return Err(ApiError::missing("committed transaction", id, height));
         };
         let mut steps: Vec<Step> = Vec::new();
-        for member_place in group_of(query, place)? {
+        let members = group_of(query, place)?;
+        let _scope = query.rehearse(&members, |place| transaction_at(query, **place, height));
+        for member_place in members {
             steps.push(Step::from(transaction_at(query, member_place, height)?));
         }
         Ok(add_decimals(query, steps, |step| step.asset_id)?)

@@ -194,6 +194,7 @@ struct ListedAsset {
 }
 
 /// Reads the assets of a page.
+#[derive(Clone)]
 struct AssetReader {
     with_circulation: bool,
     states: StateReader,

@@ -213,8 +213,13 @@ impl StatePageReader {
             let part =
                 query.unspent_part(&UnspentRange { after, most: limit + 1, ..self.range })?;
             let without_shares = query.assets_without_shares(&part.outputs)?;
+            let has_shares = |output: &UnspentOutput| !without_shares.contains(&output.row.asset);
+            let mut rehearsing = OutputReader::new(false);
+            let _scope = query.rehearse_up_to(PAGE_BYTES_MAX, &part.outputs, |output| {
+                Ok(self.read_item(query, &mut rehearsing, output, has_shares(output))?.text_bytes)
+            });
             for output in &part.outputs {
-                let has_shares = !without_shares.contains(&output.row.asset);
+                let has_shares = has_shares(output);
                 let is_listed = has_shares || self.lists_all_kinds;
                 let is_page_full = items.len() == limit || bytes > PAGE_BYTES_MAX;
                 if (is_listed && is_page_full) || left_out == LEFT_OUT_MAX {

@@ -42,14 +42,17 @@ pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiErro
     }
     let mut lines = Vec::new();
     let mut bytes = 0;
-    for row in &found.found.rows {
-        let line = Line::of(reader, row)?;
-        add_columns(&line.data(), &[], &mut columns, COLUMNS_MAX + 1);
-        bytes += line.bytes;
-        if bytes > BYTES_MAX || columns.len() > COLUMNS_MAX {
-            return Err(too_much());
+    for rows in found.found.rows.chunks(cairn_query::REHEARSED_MAX) {
+        let _scope = Line::rehearse(reader, rows);
+        for row in rows {
+            let line = Line::of(reader, row)?;
+            add_columns(&line.data(), &[], &mut columns, COLUMNS_MAX + 1);
+            bytes += line.bytes;
+            if bytes > BYTES_MAX || columns.len() > COLUMNS_MAX {
+                return Err(too_much());
+            }
+            lines.push(line);
         }
-        lines.push(line);
     }
     let sheet = AssetSheet::new(&columns, lines.iter().map(Line::data));
     let mut text = format!("{BYTE_ORDER_MARK}{}", sheet.head());

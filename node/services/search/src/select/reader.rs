@@ -14,7 +14,10 @@ use cairn_ledger::{
     rules::{OutputState, Reads},
 };
 use cairn_query::origin::first_transaction;
-use cairn_store::{Located, StoreError, StoreReader};
+use cairn_store::{
+    Located, StoreError, StoreReader,
+    paged::{REHEARSED_MAX, ReadScope, rehearse},
+};
 
 use crate::{
     Explanation, Row, Rows, Selection,
@@ -82,16 +85,32 @@ impl<'s> RowReader<'s> {
         height <= self.as_of && self.selection.heights.contains(&height)
     }
 
+    /// Calls `read` with the index of each place, after it has fetched what [`Self::read_rows`] needs for them.
+    pub(super) fn read_each(
+        &mut self,
+        places: &[Place],
+        mut read: impl FnMut(&mut Self, usize) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let _scope = ReadScope::enter();
+        self.prefetch_dropped(places);
+        for (number, chunk) in places.chunks(REHEARSED_MAX).enumerate() {
+            let mut copy = Self::new(self.store, self.selection, None, self.as_of);
+            let _scope = rehearse(self.store, chunk, |place| copy.read_rows(**place, Some(&[])));
+            (number * REHEARSED_MAX..).take(chunk.len()).try_for_each(|at| read(self, at))?;
+        }
+        Ok(())
+    }
+
     /// Announces the transactions that [`Self::read_rows`] reads next. If the selection uses fields, it also announces
     /// the transactions that created their assets. A store that has dropped old blocks reads them from a backup, which
     /// would be slow in the order of the page.
-    pub(super) fn prefetch(&self, places: impl Iterator<Item = Place>) {
+    fn prefetch_dropped(&self, places: &[Place]) {
         // A store that has dropped no block reads nothing from a backup.
         if self.store.dropped_to() == Height(0) {
             return;
         }
         let places: Vec<Place> =
-            places.filter(|place| self.is_height_selected(place.height)).collect();
+            places.iter().copied().filter(|place| self.is_height_selected(place.height)).collect();
         self.store.prefetch(&places);
         if !self.selection.uses_fields() {
             return;
@@ -142,6 +161,7 @@ impl<'s> RowReader<'s> {
         for output in outputs {
             by_transaction.entry(output.transaction).or_default().push(output.index);
         }
+        let _scope = rehearse(self.store, by_transaction.keys(), |id| self.store.locate(id));
         let mut candidates = Vec::with_capacity(by_transaction.len());
         for (transaction, indexes) in by_transaction {
             if let Some(Located::Committed(place)) = self.store.locate(&transaction)? {
@@ -156,11 +176,12 @@ impl<'s> RowReader<'s> {
         &mut self,
         candidates: &[Candidate],
     ) -> Result<Vec<PositionedRow>, StoreError> {
-        self.prefetch(candidates.iter().map(|candidate| candidate.place));
+        let places = Vec::from_iter(candidates.iter().map(|candidate| candidate.place));
         let mut rows = Vec::new();
-        for candidate in candidates {
-            rows.extend(self.read_rows(candidate.place, candidate.outputs.as_deref())?);
-        }
+        self.read_each(&places, |reader, at| {
+            rows.extend(reader.read_rows(places[at], candidates[at].outputs.as_deref())?);
+            Ok(())
+        })?;
         self.retain_by_spent(&mut rows)?;
         Ok(rows)
     }
@@ -224,6 +245,7 @@ impl<'s> RowReader<'s> {
         let rows: Vec<&mut Row> = rows.filter(|row| row.output.is_some()).collect();
         let outputs = rows.iter().filter_map(|row| row.output_reference()).collect();
         let view = self.store.view(&Reads { transactions: Vec::new(), outputs })?;
+        let _scope = rehearse(self.store, view.outputs.values(), |it| self.spender(Some(it)));
         for row in rows {
             let state = row.output_reference().and_then(|output| view.outputs.get(&output));
             row.spent_by = self.spender(state)?;

@@ -15,7 +15,11 @@ use cairn_ledger::{
     ids::{Height, PublicKey, TransactionId},
 };
 use cairn_query::origin::first_transaction;
-use cairn_store::{StoreError, StoreReader, together::read_together};
+use cairn_store::{
+    StoreError, StoreReader,
+    paged::{REHEARSED_MAX, rehearse},
+    together::read_together,
+};
 
 use crate::transaction::Transaction;
 
@@ -37,6 +41,10 @@ pub(super) struct CachedAsset {
 }
 
 impl CachedAsset {
+    fn find(store: &dyn StoreReader, id: &TransactionId) -> Result<Option<Self>, StoreError> {
+        first_transaction(store, id)?.map_or(Ok(None), |creation| Self::read(store, creation))
+    }
+
     /// `None` if the store has no transaction there.
     fn read(store: &dyn StoreReader, creation: Place) -> Result<Option<Self>, StoreError> {
         let Some(bytes) = store.transaction(creation)? else { return Ok(None) };
@@ -78,8 +86,7 @@ impl AssetCache {
         if let Some(asset) = self.assets.get(&id) {
             return Ok(Some(asset.clone()));
         }
-        let Some(place) = first_transaction(store, &id)? else { return Ok(None) };
-        let Some(asset) = CachedAsset::read(store, place)? else { return Ok(None) };
+        let Some(asset) = CachedAsset::find(store, &id)? else { return Ok(None) };
         self.insert(id, asset.clone());
         Ok(Some(asset))
     }
@@ -94,6 +101,9 @@ impl AssetCache {
         missing.retain(|id| !self.assets.contains_key(id));
         missing.sort_unstable();
         missing.dedup();
+        if store.pager().is_some() {
+            return self.fetch_from_tikv(&missing, store);
+        }
         let locate = |id: &TransactionId| Some((first_transaction(store, id).ok()??, *id));
         let mut creations: Vec<_> = read_together(&missing, locate).into_iter().flatten().collect();
         creations.sort_unstable_by_key(|(place, _)| (place.height, place.index));
@@ -116,6 +126,26 @@ impl AssetCache {
         for (id, asset) in assets.into_iter().flatten() {
             self.bytes += asset.bytes();
             self.assets.insert(id, asset);
+        }
+    }
+
+    /// The reads of one thread share their calls, so more threads would not help.
+    fn fetch_from_tikv(&mut self, missing: &[TransactionId], store: &dyn StoreReader) {
+        let bytes_max = self.bytes + BYTES_MAX;
+        for ids in missing.chunks(REHEARSED_MAX) {
+            let locate = |id: &TransactionId| Some((first_transaction(store, id).ok()??, *id));
+            let _scope = rehearse(store, ids, |id| locate(id));
+            let mut creations = Vec::from_iter(ids.iter().map_while(locate));
+            creations.sort_unstable_by_key(|(place, _)| (place.height, place.index));
+            store.prefetch(&Vec::from_iter(creations.iter().map(|(place, _)| *place)));
+            for (place, id) in creations {
+                let Ok(Some(asset)) = CachedAsset::read(store, place) else { return };
+                self.bytes += asset.bytes();
+                self.assets.insert(id, asset);
+                if self.bytes >= bytes_max {
+                    return;
+                }
+            }
         }
     }
 
