@@ -17,11 +17,13 @@ export LONG_TESTS := \
   json_is_read_as_by_serde_and_only_signed_transactions_are_admitted \
   no_block_takes_too_many_steps \
   no_changed_byte_of \
+  no_fault_of_tikv_or_a_volume \
   no_schedule_loses_doubles_or_reorders \
   random_edits_end_ready \
   registers_hold_under_stale_clients \
   the_largest_block_is_stored_and_read \
   the_requests_after_an_erasure_do_not_follow_the_age_of_the_backup \
+  the_simulation_finds_the_planted_bugs_of_a_lost_volume \
   values_that_resemble_keys_and_digits_come_back
 # `make test` adds one test of each kind from the program `processes`.
 export QUICK_PROCESSES := access::only_clients backups::a_backup_grows bigchaindb::a_network_moves \

@@ -108,6 +108,9 @@ pub struct Pager {
     is_stopping: Monitor<bool>,
     fetched_pages: AtomicU64,
     missing_pages: AtomicU64,
+    /// How often a thread has waited for pages.
+    #[cfg(test)]
+    pub(crate) rounds: AtomicU64,
 }
 
 /// The result of [`Pager::usage`].
@@ -136,11 +139,13 @@ impl Pager {
         cache_bytes: Option<u64>,
         fence: Fence,
     ) -> Arc<Self> {
+        let cache = PageCache::open(directory, cache_bytes.map(cache::share_of));
+        let cache_bytes = cache_bytes.filter(|_| cache.can_punch_holes());
         Arc::new(Self {
             pages: Pages::new(remote),
             directory: directory.to_owned(),
             cache_bytes,
-            cache: PageCache::open(directory, cache_bytes.map(cache::share_of)),
+            cache,
             fence,
             files: Mutex::default(),
             directories: Mutex::default(),
@@ -148,6 +153,8 @@ impl Pager {
             is_stopping: Monitor::default(),
             fetched_pages: AtomicU64::new(0),
             missing_pages: AtomicU64::new(0),
+            #[cfg(test)]
+            rounds: AtomicU64::new(0),
         })
     }
 

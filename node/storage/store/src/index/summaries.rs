@@ -65,7 +65,7 @@ impl Index {
     }
 
     /// Takes one step towards the best use of so much memory. Returns false if none was due.
-    pub(super) fn load_summaries(&self, memory_bytes: u64) -> Result<bool, StoreError> {
+    pub(crate) fn load_summaries(&self, memory_bytes: u64) -> Result<bool, StoreError> {
         let Some((run, groups)) = self.next_load(memory_bytes) else { return Ok(false) };
         let copy = run.with_loaded(groups);
         // On a new volume, the summary may still be in TiKV.

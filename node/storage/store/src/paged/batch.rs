@@ -165,6 +165,8 @@ impl Pager {
         pages: &[Page],
         caching: Caching,
     ) -> io::Result<Vec<Option<Vec<u8>>>> {
+        #[cfg(test)]
+        self.rounds.fetch_add(1, Relaxed);
         let values = self.pages.get(pages)?;
         self.fetched_pages.fetch_add(pages.len() as u64, Relaxed);
         let is_cached = caching == Caching::On && PageCache::has_room(&self.directory);

@@ -3,14 +3,14 @@
 //! A page has one slot, which follows from its key, and lies there encrypted as in TiKV. So the decryption tells a hit
 //! from a miss. The cache needs no memory, lock or sync, survives a restart, and has nothing that an erasure must remove.
 
-use std::{fs::File, os::unix::fs::FileExt, path::Path};
+use std::{fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use cairn_base::files::{RESERVE_BYTES, check_room};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     extent::{PAGE_BYTES, Page, SEAL_BYTES},
-    local::{Wait, read_at},
+    local::{Wait, punch_hole, read_at},
 };
 
 pub(crate) const FILE: &str = "tikv.cache";
@@ -41,6 +41,17 @@ impl PageCache {
             let _ = file.set_len(0);
         }
         Self { file, slots }
+    }
+
+    /// Whether the file system can free a part of a file. The test costs one slot its page.
+    pub(super) fn can_punch_holes(&self) -> bool {
+        match self.file.as_ref().map(|file| punch_hole(file, 1)) {
+            Some(Err(error)) if error.kind() == io::ErrorKind::Unsupported => {
+                tracing::warn!(target: super::LOG_TARGET, %error, "the file system cannot free parts of files: the indexes stay on the volume");
+                false
+            }
+            _ => true,
+        }
     }
 
     fn offset_of(&self, page: &Page) -> u64 {

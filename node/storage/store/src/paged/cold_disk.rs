@@ -4,7 +4,7 @@ use std::{
     fs::File,
     io,
     os::unix::fs::MetadataExt,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
         Arc, Weak,
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -37,11 +37,22 @@ impl ColdDisk {
         Self::calling(directory, || ())
     }
 
+    /// Has only the runs of an index.
+    pub(crate) fn with_runs(directory: &Path) -> Arc<Self> {
+        let mut paths = files_below(directory);
+        paths.retain(|path| !path.ends_with("rows"));
+        Self::of(paths, || ())
+    }
+
     pub(crate) fn calling(
         directory: &Path,
         during_read: impl Fn() + Send + Sync + 'static,
     ) -> Arc<Self> {
-        let files = files_below(directory).into_iter().map(|path| File::open(path).unwrap());
+        Self::of(files_below(directory), during_read)
+    }
+
+    fn of(paths: Vec<PathBuf>, during_read: impl Fn() + Send + Sync + 'static) -> Arc<Self> {
+        let files = paths.into_iter().map(|path| File::open(path).unwrap());
         let disk = Arc::new(Self {
             files: files.map(|file| (identity(&file), file)).collect(),
             reads: AtomicUsize::new(0),

@@ -191,8 +191,12 @@ impl PagedFile {
     }
 
     /// Uploads the whole pages among the first bytes, which are finished, and returns their extents. `None` without a
-    /// pager.
-    pub(super) fn upload_to(&self, bytes: u64) -> io::Result<Option<Vec<Extent>>> {
+    /// pager. `check` is called before each step, and may end the upload.
+    pub(super) fn upload_to(
+        &self,
+        bytes: u64,
+        check: &dyn Fn() -> io::Result<()>,
+    ) -> io::Result<Option<Vec<Extent>>> {
         let Some(paging) = &self.paging else { return Ok(None) };
         let pages = bytes / PAGE_BYTES;
         assert!(pages <= paging.finished.load(SeqCst), "only finished pages are uploaded");
@@ -203,6 +207,7 @@ impl PagedFile {
                 map.truncate(pages);
                 return Ok(Some(map.extents));
             }
+            check()?;
             let end = pages.min(map.uploaded() + STEP_PAGES);
             paging.save(paging.upload_step(&mut owns_last_extent, end)?)?;
         }

@@ -15,9 +15,13 @@ use std::{
     io::{self, Write},
     os::unix::fs::{FileExt, OpenOptionsExt},
     path::{Component, Path, PathBuf},
+    time::Duration,
 };
 
-use cairn_base::{clock, files::sync_directory};
+use cairn_base::{
+    clock::{self, Stopwatch},
+    files::sync_directory,
+};
 use cairn_ledger::encoding::{DecodeError, Reader, Writer};
 
 use super::{
@@ -34,6 +38,8 @@ use crate::{
 pub(crate) const KEPT_FILE: &str = "tikv.resume-points";
 const TAG: &[u8] = b"cairn/resume-point/1";
 const TICKET_TAG: &[u8] = b"cairn/ticket/1";
+/// One attempt uploads paged files for so long, because erasures and pruning wait for it.
+const UPLOAD_WITHIN: Duration = Duration::from_secs(20);
 /// A copy is cut into chunks of this size, and only changed chunks are uploaded.
 const CHUNK_BYTES: u64 = 16 * PAGE_BYTES;
 
@@ -169,11 +175,22 @@ struct Entry {
 /// Uploads the files of one resume point.
 struct Upload<'a> {
     pager: &'a Pager,
+    watch: Stopwatch,
     earlier_chunks: &'a HashMap<blake3::Hash, Extent>,
     chunks: HashMap<blake3::Hash, Extent>,
 }
 
 impl Upload<'_> {
+    /// The pages that were uploaded stay, so the next attempt gets further.
+    fn check_time(&self) -> io::Result<()> {
+        if self.watch.elapsed() < UPLOAD_WITHIN {
+            return Ok(());
+        }
+        Err(io::Error::other(StoreError::Unreachable(
+            "the indexes are still being uploaded".to_owned(),
+        )))
+    }
+
     fn entry(&mut self, path: &Path, source: &Source) -> io::Result<Entry> {
         let name = path.strip_prefix(&self.pager.directory).ok().and_then(Path::to_str);
         let name = name.expect("a file of a resume point is in the data directory").to_owned();
@@ -186,7 +203,7 @@ impl Upload<'_> {
                 self.copy(&file, file.metadata()?.len()).map(copied)
             }
             Source::Paged { file, bytes } => {
-                let Some(extents) = file.upload_to(*bytes)? else {
+                let Some(extents) = file.upload_to(*bytes, &|| self.check_time())? else {
                     return self.copy(file, *bytes).map(copied);
                 };
                 let mut rest = vec![0; (bytes % PAGE_BYTES) as usize];
@@ -261,8 +278,12 @@ impl Pager {
         volume: String,
     ) -> Result<Ticket, StoreError> {
         let mut kept = self.resume_points.lock();
-        let mut upload =
-            Upload { pager: self, earlier_chunks: &kept.chunks, chunks: HashMap::new() };
+        let mut upload = Upload {
+            pager: self,
+            watch: Stopwatch::start(),
+            earlier_chunks: &kept.chunks,
+            chunks: HashMap::new(),
+        };
         let mut entries = Vec::new();
         for (path, source) in &resume_point.files {
             entries.push(upload.entry(path, source).map_err(io_error("uploading", path))?);

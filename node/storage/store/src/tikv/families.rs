@@ -22,6 +22,8 @@ use self::ends::TransactionEnds;
 pub(super) const TIP: &[u8] = b"0tip";
 /// The watermark: the index has saved the blocks up to there, so a start does not check that TiKV has them.
 pub(super) const WATERMARK: &[u8] = b"0mark";
+/// The last pruned height, for a volume that resumes with an earlier keyring.
+pub(super) const PRUNED: &[u8] = b"0pruned";
 /// A copy of the [layout](super::layout).
 pub(super) const LAYOUT: &[u8] = b"0layout";
 

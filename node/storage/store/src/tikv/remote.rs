@@ -58,7 +58,7 @@ pub(crate) trait RemoteKeys: Send + Sync + 'static {
         rows: Vec<Pair>,
     ) -> Result<(), StoreError> {
         self.update(key, decide)?;
-        self.put_each(rows)
+        if rows.is_empty() { Ok(()) } else { self.put_each(rows) }
     }
 
     /// Why the keys are unreachable, if they are.

@@ -12,7 +12,7 @@ use cairn_ledger::{block::Block, ids::Height};
 
 use super::{
     TikvStore,
-    families::{LETTERS, blocks, ends, range_of_heights},
+    families::{LETTERS, PRUNED, blocks, ends, range_of_heights},
     keyring::is_committed_in_clear,
     remote::{RemoteKeys, all_keys, remove_range},
     stripes::{in_stripe, stripe_of},
@@ -167,6 +167,7 @@ impl TikvStore {
             return Ok(());
         }
         self.mover.check_is_writer()?;
+        self.tikv.put_each(vec![(PRUNED.to_vec(), pruned_to.0.to_be_bytes().into())])?;
         for letter in LETTERS {
             self.tikv
                 .remove_range(range_of_heights(letter, deleted_to.next()..pruned_to.next()))?;

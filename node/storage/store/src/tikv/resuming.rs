@@ -13,6 +13,7 @@ use cairn_tikv::Space;
 use super::{
     KEYRING_FILE, KEYRING_PARTS_DIRECTORY, SECRET_FILE, TikvStore,
     authenticated::Secret,
+    families::PRUNED,
     indexing::index_directory_in,
     layout,
     opening::{ReadKeys, other_volumes},
@@ -175,8 +176,17 @@ fn check_fits_blocks(
     let keys = ReadKeys::open(remote, restored, &secret, genesis, findings)?;
     let layout = layout::Layout::read(restored)?;
     keys.use_layout(layout.ok_or_else(|| corrupt(restored, 0, "it has no layout"))?);
-    let tip = keys.selection(genesis, findings)?.peek(keys.pinned.stored())?.tip.height;
     let indexed = index_directory_in(restored, &keys.tikv).saved_height();
+    let pruned = keys.tikv.get_one_authentic(PRUNED)?.and_then(|value| value.try_into().ok());
+    let pruned = Height(pruned.map_or(0, u64::from_be_bytes));
+    if indexed < pruned {
+        return Err(corrupt(restored, 0, format!("block {pruned} was pruned since")));
+    }
+    // These blocks would count as damaged, and their keys would be back on a disk.
+    if keys.tikv.keyring.pruned_to() < pruned {
+        keys.tikv.keyring.remove_through(pruned)?;
+    }
+    let tip = keys.selection(genesis, findings)?.peek(keys.pinned.stored())?.tip.height;
     let pinned = keys.pinned.stored().map_or(Height(0), |stored| stored.tip.height);
     if tip < pinned {
         return Err(corrupt(restored, 0, format!("TiKV lacks block {pinned}")));

@@ -11,9 +11,12 @@ mod large;
 mod lists;
 mod memory_keys;
 mod packed;
+mod paging;
 mod random_chains;
 mod rebuilding;
 mod removal;
+mod simulation;
+mod tail;
 
 use std::{collections::BTreeMap, fs, sync::atomic::Ordering};
 
@@ -45,13 +48,22 @@ fn open(
     directory: &Path,
     genesis: &Arc<Genesis>,
 ) -> Result<TikvStore, StoreError> {
+    open_with(memory_keys, directory, genesis, options())
+}
+
+fn open_with(
+    memory_keys: &Arc<MemoryKeys>,
+    directory: &Path,
+    genesis: &Arc<Genesis>,
+    options: Options,
+) -> Result<TikvStore, StoreError> {
     let findings = Findings::ignored();
     let held = Directory::claim(directory, genesis.chain(), &findings, |_| Ok(None))?;
     let secret = Secret::read_or_create(&held.join("tikv.secret"))?;
     let remote = Arc::<MemoryKeys>::clone(memory_keys);
     TikvStore::start(
         OpenedKeys::open(remote, held.into(), secret, Arc::clone(genesis), &findings)?,
-        options(),
+        options,
         &findings,
     )
 }

@@ -162,7 +162,7 @@ fn an_index_that_began_with_a_snapshot_gives_the_same_chunks_from_sorted_rows() 
 #[test]
 fn a_snapshot_takes_less_than_one_read_for_a_piece() {
     let served = Served::new(0, 12, 1000, LIMITS);
-    let runs = crate::paged::cold_disk::ColdDisk::with(&served.index.directory.path);
+    let runs = crate::paged::cold_disk::ColdDisk::with_runs(&served.index.directory.path);
     let chunks = snapshot(|range| served.chunk(12, range, CHUNK_BYTES)).concat();
     let bytes = chunks.concat().len() as u64;
     let (reads, read_bytes) = served.sorter.reads();

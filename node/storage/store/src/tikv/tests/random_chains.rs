@@ -22,7 +22,11 @@ pub(super) struct RandomChain {
 }
 
 impl RandomChain {
-    fn next(&mut self) -> Signed {
+    pub(super) fn new(seed: u64) -> Self {
+        Self { random: Random(seed), made: Vec::new(), number: 0 }
+    }
+
+    pub(super) fn next(&mut self) -> Signed {
         let owners = [1, 2, 3].map(key);
         let to = self.random.below(3);
         let count = 1 + self.random.below(3);
@@ -46,11 +50,21 @@ impl RandomChain {
         made.0
     }
 
-    /// Checks that both stores return the same data.
-    fn compare(&self, one: &dyn Store, other: &dyn Store) {
-        assert_eq!(one.tip_and_state(), other.tip_and_state());
+    /// All its transactions and their outputs, and one more output of each.
+    pub(super) fn all_reads(&self) -> Reads {
         let mut reads = Reads::default();
-        for (made, asset, outputs, _) in &self.made {
+        for (made, _, outputs, _) in &self.made {
+            reads.transactions.push(made.id);
+            reads.outputs.extend((0..outputs + 1).map(|index| made.output(index)));
+        }
+        reads
+    }
+
+    /// Checks that both stores return the same data.
+    pub(super) fn compare(&self, one: &dyn Store, other: &dyn Store) {
+        assert_eq!(one.tip_and_state(), other.tip_and_state());
+        let reads = self.all_reads();
+        for (made, asset, ..) in &self.made {
             assert_eq!(one.locate(&made.id).unwrap(), other.locate(&made.id).unwrap());
             for most in [1, 3, 99] {
                 let [found, expected] =
@@ -59,8 +73,6 @@ impl RandomChain {
             }
             let last = [one, other].map(|store| store.last_transaction_of(asset).unwrap());
             assert_eq!(last[0], last[1]);
-            reads.transactions.push(made.id);
-            reads.outputs.extend((0..outputs + 1).map(|index| made.output(index)));
         }
         let [found, expected] = [one, other].map(|store| store.view(&reads).unwrap());
         assert_eq!(found.transactions, expected.transactions);
@@ -90,7 +102,7 @@ fn random_chains_equal_those_in_memory() {
         let scratch = Scratch::absent();
         let federation = Federation::new(1);
         let memory = MemoryStore::new(&federation.genesis);
-        let mut chain = RandomChain { random: Random(seed), made: Vec::new(), number: 0 };
+        let mut chain = RandomChain::new(seed);
         let mut store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
         for _ in 0..14 {
             let count = chain.random.below(6);
@@ -130,7 +142,7 @@ fn rows_above_the_tip_are_ignored() {
     let memory_keys = MemoryKeys::new();
     let scratch = Scratch::absent();
     let federation = Federation::new(1);
-    let mut chain = RandomChain { random: Random(7), made: Vec::new(), number: 0 };
+    let mut chain = RandomChain::new(7);
     let mut plan = Vec::new();
     let mut tips = Vec::new();
     for _ in 0..8 {
@@ -166,7 +178,7 @@ pub(super) fn decided(
     federation: &Federation,
 ) -> (RandomChain, Vec<(Arc<Block>, Changes)>) {
     let memory = MemoryStore::new(&federation.genesis);
-    let mut chain = RandomChain { random: Random(seed), made: Vec::new(), number: 0 };
+    let mut chain = RandomChain::new(seed);
     let blocks = (0..10).map(|_| {
         let slice: Vec<_> = (0..chain.random.below(5)).map(|_| chain.next().bytes).collect();
         let (block, changes) = federation.decide(&memory, &slice);
