@@ -7,10 +7,13 @@ use tantivy::{
     query::{EnableScoring, Query},
 };
 
-use super::{Snapshot, paged::opening};
+use super::{
+    Snapshot,
+    paged::{opening, with_small_reads},
+};
 
-/// The segments of one batch. The columns that they read are in memory together.
-const BATCH_SEGMENTS_MAX: usize = 32;
+/// The items of one batch. What they read is in memory together.
+const BATCH_ITEMS_MAX: usize = 64;
 
 impl Snapshot {
     /// Like [`Searcher::search`].
@@ -34,9 +37,7 @@ impl Snapshot {
         })?;
         let segments = Vec::from_iter((0..).zip(searcher.segment_readers()));
         let collect = |&(number, segment): &_| collector.collect_segment(&*weight, number, segment);
-        let batches = segments.chunks(BATCH_SEGMENTS_MAX);
-        let fruits = batches.flat_map(|segments| read_in_batches(segments, collect));
-        collector.merge_fruits(fruits.collect::<Result<_, _>>()?)
+        collector.merge_fruits(read_all(&segments, collect)?)
     }
 }
 
@@ -48,5 +49,21 @@ pub(super) fn count_in_batches(searcher: &Searcher, terms: &[&Term]) -> tantivy:
         let dictionary = opening(|| segment.inverted_index(term.field()))?;
         Ok(u64::from(dictionary.doc_freq(term)?))
     };
-    read_in_batches(&lookups, count).into_iter().sum()
+    Ok(read_all(&lookups, count)?.into_iter().sum())
+}
+
+/// Does [`read_in_batches`] in limited memory: an item that reads much, such as a large column, is a batch of its own.
+fn read_all<T: Sync, R: Send>(
+    items: &[T],
+    read: impl Fn(&T) -> tantivy::Result<R> + Sync,
+) -> tantivy::Result<Vec<R>> {
+    let mut results = Vec::with_capacity(items.len());
+    for batch in items.chunks(BATCH_ITEMS_MAX) {
+        let attempts = read_in_batches(batch, |item| with_small_reads(|| read(item)));
+        for (item, attempt) in batch.iter().zip(attempts) {
+            let alone = || read_in_batches(std::slice::from_ref(item), &read).remove(0);
+            results.push(attempt.unwrap_or_else(alone)?);
+        }
+    }
+    Ok(results)
 }

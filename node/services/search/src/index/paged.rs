@@ -36,8 +36,12 @@ const WINDOWS_MAX: usize = 32;
 const READ_BYTES_MAX: usize = 8 << 20;
 /// After so many bytes, a writer lets the pager evict them.
 const WRITE_STEP_BYTES: u64 = 1 << 20;
+/// See [`with_small_reads`].
+const SMALL_READ_BYTES_MAX: usize = 256 * 1024;
 
 thread_local! {
+    /// Within [`with_small_reads`]: whether a read was refused.
+    static HAS_REFUSED: Cell<Option<bool>> = const { Cell::new(None) };
     static IS_OPENING: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -52,6 +56,19 @@ pub(super) fn opening<T>(open: impl FnOnce() -> T) -> T {
     }
     let _reset = Reset(IS_OPENING.replace(true));
     open()
+}
+
+/// Runs a read, and returns `None` if it needs a large range of evicted bytes.
+pub(super) fn with_small_reads<T>(read: impl FnOnce() -> T) -> Option<T> {
+    struct Reset;
+    impl Drop for Reset {
+        fn drop(&mut self) {
+            HAS_REFUSED.set(None);
+        }
+    }
+    let _reset = Reset;
+    HAS_REFUSED.set(Some(false));
+    Some(read()).filter(|_| HAS_REFUSED.get() == Some(false))
 }
 
 /// The open files of an index. The pager evicts only open files.
@@ -216,6 +233,13 @@ impl FileHandle for SegmentFile {
         }
         if let Some(bytes) = self.kept.lock().get(&range) {
             return Ok(bytes.clone());
+        }
+        if range.len() > SMALL_READ_BYTES_MAX
+            && HAS_REFUSED.get().is_some()
+            && (range.start as u64) < self.content.evicted_bytes()
+        {
+            HAS_REFUSED.set(Some(true));
+            return Err(io::ErrorKind::WouldBlock.into());
         }
         let window = self.window(&range).map_err(|error| report(&self.state, &self.path, error))?;
         let start = range.start - window.range.start;

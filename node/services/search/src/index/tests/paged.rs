@@ -150,11 +150,15 @@ fn an_evicted_index_answers_and_is_merged() {
     let search = node.search();
     node.assert_answers(&search);
     let earlier = node.maps();
+    let evicted = node.pager().usage().evicted_bytes;
+    node.tikv.lock().reads = 0;
     node.add(150);
     eventually("the segments are merged", || {
         // A purge commits, and has unused files removed.
         search.purge([], Duration::from_secs(1)) && node.maps().is_disjoint(&earlier)
     });
+    let calls = node.tikv.lock().reads;
+    assert!(calls < evicted / 4096, "a merge has 42,000 terms, and reads ahead: {calls}");
     node.evict();
     wait(&search, node.ledger.tip());
     node.assert_answers(&search);
@@ -167,7 +171,6 @@ fn the_volume_a_start_and_a_search_do_not_grow_with_the_index() {
         let node = Node::evicted(&[assets]);
         let stat = |name: &String| node.directory().join(name).metadata().unwrap();
         let on_volume: u64 = node.files().iter().map(|name| stat(name).blocks() * 512).sum();
-        node.files().iter().for_each(|name| println!("{name}: {}", stat(name).len()));
         let (search, start) = node.cost_of(|| node.search());
         let (found, query) = node.cost_of(|| find(&search, 5).unwrap());
         assert_eq!(found.len(), 1);
@@ -193,6 +196,20 @@ fn segments_share_their_calls() {
     });
     println!("one segment: {one:?}, seven: {seven:?}");
     assert!(seven.0 <= one.0 + 3, "{one:?} {seven:?}");
+}
+
+#[test]
+fn large_columns_are_fetched_one_after_the_other() {
+    let node = Node::evicted(&[1100; 4]);
+    node.use_tikv(Some(1 << 30));
+    let search = node.search();
+    let by_text = SortBy::Field(Path::parse("asset.text").unwrap());
+    let selection = Selection { sort: by_text, as_of: node.ledger.tip(), most: 3, ..everything() };
+    let snapshot = search.index.as_ref().unwrap().snapshot().unwrap();
+    let first = || search.index.as_ref().unwrap().find_first(&snapshot, &selection, None, 3);
+    let (found, (calls, _)) = node.cost_of(first);
+    assert_eq!(found.unwrap().documents.len(), 3);
+    assert!(calls >= 7, "{calls}");
 }
 
 #[test]
