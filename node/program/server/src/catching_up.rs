@@ -5,11 +5,16 @@
 
 use std::{
     fs,
+    io::Write,
     path::{Path, PathBuf},
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use cairn_chain::role::Role;
+use cairn_erasure::Eraser;
 use cairn_ledger::ids::Height;
 use cairn_store::{StoreError, replace};
 
@@ -20,11 +25,20 @@ const FILE: &str = "catching-up";
 const WHY: &str =
     "it began with an empty or restored store, and has not caught up with its peers yet";
 
+const WHY_RESUMED: &str = "it has resumed from its data in TiKV, and has not caught up with its peers and their erasures yet";
+
+/// The content of the file after a node has resumed. Otherwise it is empty.
+const RESUMED: &[u8] = b"resumed\n";
+
 /// Whether a node has yet to catch up.
 #[derive(Debug)]
 pub(crate) struct CatchingUp {
     path: PathBuf,
     is_pending: AtomicBool,
+    /// Set if the node has resumed, and so may have data that it had erased before.
+    eraser: Option<Arc<Eraser>>,
+    /// The height at which it first had the blocks of its peers.
+    level_at: OnceLock<Height>,
 }
 
 impl CatchingUp {
@@ -32,6 +46,11 @@ impl CatchingUp {
     pub(crate) fn record(data: &Path) -> Result<(), StoreError> {
         let path = Self::record_path(data);
         if path.exists() { Ok(()) } else { replace(&path, |_| Ok(())) }
+    }
+
+    /// Records that it continues from a resume point.
+    pub(crate) fn record_resumed(data: &Path) -> Result<(), StoreError> {
+        replace(&Self::record_path(data), |file| file.write_all(RESUMED))
     }
 
     /// The file that exists until the node has caught up.
@@ -43,15 +62,28 @@ impl CatchingUp {
         let path = Self::record_path(data);
         // A node that cannot tell waits for its peers, because it could otherwise deny a committed transaction.
         let is_pending = path.try_exists().unwrap_or(true);
-        Self { path, is_pending: is_pending.into() }
+        Self { path, is_pending: is_pending.into(), eraser: None, level_at: OnceLock::new() }
+    }
+
+    /// Lets a node that has resumed also wait for the erasures in the blocks that it has lacked.
+    pub(crate) fn after_erasures(self, eraser: &Arc<Eraser>) -> Self {
+        let has_resumed = fs::read(&self.path).is_ok_and(|content| content == RESUMED);
+        Self { eraser: has_resumed.then(|| Arc::clone(eraser)), ..self }
     }
 
     /// Why the node answers no reads.
     pub(crate) fn pending_because(&self) -> Option<String> {
-        self.is_pending.load(Relaxed).then(|| WHY.to_owned())
+        let why = if self.eraser.is_some() { WHY_RESUMED } else { WHY };
+        self.is_pending.load(Relaxed).then(|| why.to_owned())
     }
 
     pub(crate) fn finish(&self) {
+        if let Some(eraser) = &self.eraser
+            && self.is_pending.load(Relaxed)
+            && !eraser.has_erased_to(*self.level_at.get_or_init(|| eraser.stored_height()))
+        {
+            return;
+        }
         if self.is_pending.swap(false, Relaxed) {
             tracing::info!(target: LOG_TARGET, "has caught up");
             // Ignore errors: the next start only waits for its peers again.

@@ -15,7 +15,7 @@ use cairn_ledger::{
 };
 use tokio::sync::watch;
 
-use crate::{epoch::Node, governance::submit, purge::Purger};
+use crate::{epoch::Node, governance::submit, purge::Purger, resuming::Keeper};
 
 pub(crate) struct ErasingNode {
     pub(crate) node: Arc<Node>,
@@ -33,6 +33,11 @@ impl ErasureHost for ErasingNode {
         let purged =
             self.purger.erase_pruned(erasures).and_then(|()| self.purger.purge(newest, copies));
         purged.map_err(|error| error.to_string())
+    }
+
+    fn forget_keys(&self) -> Result<(), String> {
+        let is_replaced = Keeper::replace_ticket(&self.node);
+        is_replaced.then_some(()).ok_or_else(|| "the process ends".to_owned())
     }
 
     fn searchable(&self, places: Vec<Place>) -> Result<Vec<Place>, String> {

@@ -17,6 +17,7 @@
 //! | `pruning` | asks the validators which blocks they keep, and drops old ones |
 //! | `tiered` | lets the API and the services read dropped blocks from the backup |
 //! | `refill` | replaces damaged blocks from the backup |
+//! | `resuming` | writes resume points, and continues from one after the loss of the volume |
 //! | `backup_check` | keeps a validator from signing while its backup has blocks that it lacks |
 //! | `status` | reports readiness, quorum, votes and free space |
 //! | `examination` | checks and repairs the files of a stopped validator |
@@ -80,6 +81,7 @@ mod pruning;
 mod purge;
 mod recovery;
 mod refill;
+mod resuming;
 mod start;
 mod status;
 mod tiered;

@@ -41,7 +41,7 @@ use self::{
 pub(crate) use self::{
     opened::OpenedNode,
     store::{read_history, read_or_restore_history},
-    tikv::{Tikv, claim_failure},
+    tikv::{Tikv, claim_failure, retry_while_unreachable},
 };
 use crate::{LOG_TARGET, config::Config};
 

@@ -64,7 +64,8 @@ pub(super) struct Connections {
     pub(super) consensus_keys: OnceLock<ConsensusKeys>,
     /// Keys that may send inquiries, and nothing else.
     pub(super) former_members: Mutex<Vec<PublicKey>>,
-    members: Members,
+    pub(super) members: Members,
+    pub(super) credential: SharedCredential,
     guests: Mutex<Guests>,
     /// The last inquiry of each member key. The next one ends it.
     inquiries: Mutex<BTreeMap<PublicKey, AbortHandle>>,
@@ -118,7 +119,8 @@ impl Connections {
         Arc::new(Self {
             me,
             services: Arc::new(Services { addresses, ..Services::default() }),
-            identity: Identity::new(credential, members.chain, Arc::clone(&counters)),
+            identity: Identity::new(credential.clone(), members.chain, Arc::clone(&counters)),
+            credential,
             hello: Hello { version, chain: members.chain, index, incarnation },
             counters,
             events: broadcast::Sender::new(EVENTS_MAX),
@@ -266,7 +268,7 @@ impl Connections {
         allowed
     }
 
-    fn own_member_key(&self) -> PublicKey {
+    pub(super) fn own_member_key(&self) -> PublicKey {
         self.members.keys[usize::from(self.me)]
     }
 

@@ -16,10 +16,10 @@ use tokio::{
     net::TcpStream,
     time::timeout,
 };
-use tokio_rustls::TlsConnector;
+use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::{
-    Channel, Hello, Identity, Peer, Service,
+    Channel, Hello, Identity, Peer, Services, deposits,
     frame::{self, Frame, Kind},
     hello, tls,
 };
@@ -42,17 +42,20 @@ pub struct InquiryAnswer {
     pub bytes: Bytes,
 }
 
-/// Sends a request to the process at an address. `None` if any step fails: the caller tries another address.
-pub(super) async fn ask(
-    identity: &Identity,
-    hello: Hello,
-    address: &str,
-    request: Bytes,
-) -> Option<InquiryAnswer> {
+/// Connects to the process at an address.
+pub(super) async fn connect(identity: &Identity, address: &str) -> Option<TlsStream<TcpStream>> {
     let stream = TcpStream::connect(address).await.ok()?;
     stream.set_nodelay(true).ok()?;
     let connector = TlsConnector::from(identity.client(None, Some(tls::INQUIRY)));
-    let mut stream = connector.connect(tls::any_name(), stream).await.ok()?;
+    connector.connect(tls::any_name(), stream).await.ok()
+}
+
+/// Sends a request. `None` if any step fails: the caller tries another address.
+pub(super) async fn ask(
+    mut stream: TlsStream<TcpStream>,
+    hello: Hello,
+    request: Bytes,
+) -> Option<InquiryAnswer> {
     let (_, session) = stream.get_ref();
     if !tls::is_inquiry(session) {
         // The other side is an earlier program without inquiries. It would take the hello for that of a new connection,
@@ -76,12 +79,16 @@ pub(super) async fn answer(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     hello: Hello,
     from: Peer,
-    service: &dyn Service,
+    services: &Services,
 ) {
     let serve = async {
         hello::exchange_without_index(&mut stream, hello).await.ok()?;
         let request = frame::read(&mut stream, REQUEST_BYTES_MAX).await?;
-        let answer = service.answer(from, request.payload).await.ok()?;
+        let answer = if deposits::is_about_deposit(Channel::Blocks, &request.payload) {
+            services.deposits.get()?.answer_inquiry(from, &request.payload).await.ok()?
+        } else {
+            services.slot(Channel::Blocks).get()?.answer(from, request.payload).await.ok()?
+        };
         let answer = Frame::try_new(Channel::Blocks, Kind::Answer, 0, answer)?;
         answer.write(&mut stream).await.ok()?;
         stream.shutdown().await.ok()

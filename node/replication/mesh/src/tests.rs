@@ -803,3 +803,83 @@ async fn a_delegate_connects_only_with_a_valid_delegation_of_its_own_key() {
         eventually("it connects after a renewal", || peer.connected() == [1]).await;
     }
 }
+
+/// Three connected holders of deposits, and a second process of the first, which is not started.
+async fn holders() -> (Vec<Node>, Vec<String>, Node) {
+    let (listeners, at) = listeners(3).await;
+    let start = |(n, listener): (u8, _)| {
+        let node = unstarted(members(3, 1), n.into(), &key(n), &at);
+        node.mesh.serve_deposits(Some(Arc::default()), 0);
+        node.mesh.start(listener);
+        node
+    };
+    let nodes: Vec<_> = (0..).zip(listeners).map(start).collect();
+    eventually("all are connected", || nodes.iter().all(|it| it.mesh.connected().len() == 2)).await;
+    let second = unstarted(members(3, 1), 0, &key(0), &at);
+    (nodes, at, second)
+}
+
+fn deposit_message(kind: u8, rest: &[&[u8]]) -> Bytes {
+    [&b"cairn/deposit/1"[..], &[kind], &rest.concat()].concat().into()
+}
+
+#[tokio::test]
+async fn a_deposit_goes_only_to_its_member_once_the_old_process_is_gone() {
+    let (nodes, at, second) = holders().await;
+    let old = &nodes[0].mesh;
+    assert_eq!(old.deposit(1, 9, b"first").await, Ok(true));
+    assert_eq!(old.deposit(1, 5, b"second").await, Ok(true), "its clock went back");
+    let mut late = cairn_ledger::encoding::Writer::default();
+    late.u64(0).u64(9).bytes(b"first");
+    old.ask(1, Channel::Blocks, deposit_message(0, &[&late.finish()]), DEADLINE).await.unwrap();
+    assert!(old.deposit(1, 20, &[0; DEPOSIT_BYTES_MAX + 1]).await.is_err());
+    assert_eq!(second.mesh.fetch_deposit(&at[1]).await, FetchedDeposit::InUse);
+    let mut forked = cairn_ledger::encoding::Writer::default();
+    forked.u64(7).u64(9).bytes(b"of another branch");
+    let forked = deposit_message(0, &[&forked.finish()]);
+    assert!(old.ask(2, Channel::Blocks, forked, DEADLINE).await.is_err());
+
+    old.stop().await;
+    assert_eq!(second.mesh.fetch_deposit(&at[1]).await, FetchedDeposit::Found(b"second".into()));
+    assert_eq!(second.mesh.fetch_deposit(&at[2]).await, FetchedDeposit::Missing);
+    assert_eq!(second.mesh.fetch_deposit(&at[0]).await, FetchedDeposit::Unreachable);
+    nodes[2].mesh.stop().await;
+    assert_eq!(nodes[2].mesh.fetch_deposit(&at[1]).await, FetchedDeposit::Missing);
+}
+
+#[tokio::test]
+async fn only_its_member_revokes_a_deposit_also_through_another_peer() {
+    let (nodes, at, second) = holders().await;
+    assert_eq!(nodes[0].mesh.deposit(1, 5, b"old").await, Ok(true));
+    nodes[0].mesh.stop().await;
+    let revoke = async |signer: u8| {
+        let number = 9_u64.to_be_bytes();
+        let signature = key(signer).sign(&deposit_message(3, &[&[1; 32], &number]));
+        let revocation = deposit_message(3, &[&key(0).public().0, &number, &signature]);
+        assert!(nodes[2].mesh.send(1, Channel::Blocks, revocation));
+        // The answer shows that the message has arrived.
+        nodes[2].mesh.ask(1, Channel::Blocks, Bytes::from_static(b"x"), DEADLINE).await.unwrap();
+        second.mesh.fetch_deposit(&at[1]).await
+    };
+    assert_eq!(revoke(2).await, FetchedDeposit::Found(b"old".into()));
+    assert_eq!(revoke(0).await, FetchedDeposit::Missing);
+}
+
+#[tokio::test]
+async fn a_liar_cannot_feign_an_old_process() {
+    let (nodes, at, second) = holders().await;
+    nodes[0].mesh.stop().await;
+    // It passes on the answer of a process that signs with another key.
+    let (mut listeners, _) = listeners(1).await;
+    let delegate = key(7);
+    let credential = SharedCredential::from_member_key(&key(0));
+    let others = BTreeMap::from([(1, vec![at[1].clone()])]);
+    let feigned = Mesh::with_members(members(3, 1), 0, credential.clone(), others, 1);
+    feigned.serve_deposits(None, 0);
+    feigned.start(listeners.remove(0));
+    eventually("it is connected", || feigned.is_connected(1) && nodes[1].mesh.is_connected(0))
+        .await;
+    while feigned.deposit(1, 5, b"ticket").await != Ok(true) {}
+    credential.renew(Credential::of(&delegate));
+    assert_eq!(second.mesh.fetch_deposit(&at[1]).await, FetchedDeposit::Found(b"ticket".into()));
+}

@@ -329,6 +329,8 @@ bugs! {
     ErasureFollowsJumps,
     /// A validator signs although its backup has later blocks.
     SignsBehindItsBackup,
+    /// A validator confirms an erasure while its peers have the ticket of an earlier resume point.
+    ErasureKeepsTicket,
 
     // In the store in TiKV. Its simulation finds them.
 

@@ -13,6 +13,7 @@
 //! | `plan`, `contents` | list the data that an erasure would remove, and its ground |
 //! | `reports` | lists, progress, and whether an erasure can be confirmed |
 //! | `notes` | the files that spare a start from reading all blocks again |
+//! | `resuming` | adds the notes to a resume point |
 //! | `tasks` | runs the scan and the work, with their pauses |
 //!
 //! The catalog and the notes are saved in one atomic step, and the notes list all work that is unfinished then. A start
@@ -27,6 +28,7 @@ mod periods;
 mod plan;
 mod recheck;
 mod reports;
+mod resuming;
 mod retention;
 mod scan;
 mod tasks;
@@ -66,6 +68,14 @@ pub trait ErasureHost: Send + Sync {
         erasures: &[CommittedErasure],
         copies: &[(TransactionId, Place)],
     ) -> Result<(), String>;
+
+    /// Destroys the copies of keys that the node has left elsewhere, after a purge has replaced these keys.
+    ///
+    /// # Errors
+    /// Why that is not complete yet. The call is repeated.
+    fn forget_keys(&self) -> Result<(), String> {
+        Ok(())
+    }
 
     /// Those of these committed transactions whose words the search index may have. It reads no block.
     ///

@@ -22,7 +22,9 @@ use cairn_ledger::{
     erasure::CommittedErasure,
     ids::{BlockId, Height, TransactionId},
 };
-use cairn_store::{Located, Store, StoreError, erasure_table::StoredErasure, replace};
+use cairn_store::{
+    Located, Store, StoreError, erasure_table::StoredErasure, paged::ResumePoint, replace,
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 
@@ -271,6 +273,12 @@ impl Files {
     pub(crate) fn save(&self, notes: &Notes, catalog: &Catalog) -> Result<(), StoreError> {
         self.create_directory();
         catalog.erasures.rows().save(serde_json::to_vec(notes).expect("it has plain fields"))
+    }
+
+    /// Adds all files but those of the catalog.
+    pub(crate) fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        point.add_directory(&self.directory, |name| name != NOTES)?;
+        point.add_directory(&self.directory.join(EXPIRING), |_| true)
     }
 
     pub(crate) fn position(&self) -> Option<Position> {

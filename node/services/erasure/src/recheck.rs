@@ -244,6 +244,7 @@ impl Eraser {
         self.recheck.lock().effective_purges = Some(after);
         if after != before {
             self.begin_urgent_pass("the search index");
+            host.forget_keys().map_err(CheckError::Holder)?;
         }
         purged.map_err(CheckError::Holder)
     }

@@ -262,6 +262,7 @@ impl Eraser {
             let has_erasures = !erasures.is_empty();
             self.recheck.lock().effective_purges = None;
             self.purge_with_newest(host, erasures, &job.copies)?;
+            host.forget_keys()?;
             let mut backlog = self.backlog.lock();
             backlog.in_holders.pop_front();
             backlog.failing_since = None;

@@ -25,7 +25,7 @@ use cairn_store::{StoreError, StoreReader, replace};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-const FILE: &str = "moves.index";
+pub(crate) const FILE: &str = "moves.index";
 
 /// At least so many of the latest announcements are remembered.
 pub(crate) const ANNOUNCEMENTS_KEPT: usize = 32_768;

@@ -16,7 +16,7 @@ use cairn_ledger::{
     link::Move,
     transaction::{Declaration, Parsed},
 };
-use cairn_store::StoreError;
+use cairn_store::{StoreError, paged::ResumePoint};
 use tokio::time::{sleep, timeout};
 
 use crate::{LOG_TARGET, Linker, index::Index, tasks::TICK};
@@ -51,6 +51,14 @@ impl Linker {
     pub fn prunable_to(&self) -> Option<Height> {
         let has_no_links = matches!(self.in_registry(|it, view| it.link_count(view)), Ok(0));
         (!has_no_links).then(|| self.index.lock().saved_to)
+    }
+
+    /// Adds the saved index to a resume point.
+    ///
+    /// # Errors
+    /// When it cannot be read.
+    pub fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        point.add_if_present(&self.node.data.join(crate::index::FILE))
     }
 
     pub(crate) fn activate(&self) {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use cairn_ledger::{block::Block, encoding::Reader, ids::Height};
-use cairn_store::{StoreError, replace};
+use cairn_store::{StoreError, paged::ResumePoint, replace};
 use sha2::{Digest, Sha256};
 
 use super::steps::{Checkpoint, Step};
@@ -89,6 +89,10 @@ impl Copies {
         for name in self.names().filter(|name| is_ours(name) && !wanted.contains(name)) {
             let _ = fs::remove_file(self.directory.join(name));
         }
+    }
+
+    pub(super) fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        point.add_directory(&self.directory, |_| true)
     }
 
     fn names(&self) -> impl Iterator<Item = String> {

@@ -25,7 +25,7 @@ use cairn_ledger::{
     trust::Trust,
     validator_set::ValidatorSet,
 };
-use cairn_store::{Store, StoreError};
+use cairn_store::{Store, StoreError, paged::ResumePoint};
 use parking_lot::RwLock;
 
 use self::{
@@ -120,6 +120,14 @@ impl History {
             // A file in the place of the data directory has no copies.
             Err(error) => error.kind() != ErrorKind::NotADirectory,
         }
+    }
+
+    /// Adds the copies to a resume point.
+    ///
+    /// # Errors
+    /// When one cannot be read.
+    pub fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        self.copies.iter().try_for_each(|copies| copies.add_to_resume_point(point))
     }
 
     /// The last validators that the copies in a data directory name, for a store that is not open yet. `None` if

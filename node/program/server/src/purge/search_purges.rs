@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_store::{StoreError, replace};
+use cairn_store::{StoreError, paged::ResumePoint, replace};
 
 use crate::LOG_TARGET;
 
@@ -37,6 +37,11 @@ impl SearchPurges {
         // Ignore errors: they must not prevent a start, and the next one only builds the index again.
         let _ = write(&self.in_index, count);
         Ok(())
+    }
+
+    /// Call it before the index is added, which then has all counted purges.
+    pub(crate) fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        point.add_if_present(&self.in_index)
     }
 
     /// Records a purge that has removed words.

@@ -40,6 +40,7 @@ use crate::{
     governance::note_members,
     purge::Purger,
     refill::keep_refilling,
+    resuming::Keeper,
     status::volume,
     tiered::{Readers, keep_filling},
 };
@@ -99,7 +100,7 @@ impl Running {
         let node = Node {
             linker,
             pruner,
-            catching_up: Arc::new(CatchingUp::open(&config.data)),
+            catching_up: Arc::new(CatchingUp::open(&config.data).after_erasures(&eraser)),
             clock: block_in_place(|| ClockWatch::open(&config.data)),
             config,
             genesis,
@@ -113,6 +114,7 @@ impl Running {
             metrics,
             certifier,
             eraser,
+            keeper: Keeper::default(),
             chain_handle: parking_lot::Mutex::default(),
         };
         let node = Arc::new(node);
@@ -217,6 +219,7 @@ fn start_services(
         let certifier = Arc::clone(&node.certifier);
         let member = node.member_key.public();
         tasks.push(tokio::spawn(certifier.keep_taking_expiring(member, stop.clone())));
+        tasks.push(tokio::spawn(Keeper::run(Arc::clone(node), Arc::clone(search), stop.clone())));
     }
     let links = LinkSettings {
         file: config.links.clone(),

@@ -233,7 +233,9 @@ impl Tikv {
 }
 
 /// Repeats a call of the start while TiKV does not answer.
-fn retry_while_unreachable<T>(call: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError> {
+pub(crate) fn retry_while_unreachable<T>(
+    call: impl Fn() -> Result<T, StoreError>,
+) -> Result<T, StoreError> {
     let started = Stopwatch::start();
     let mut has_warned = false;
     loop {

@@ -18,7 +18,7 @@ use super::{
     handshake::{Established, Greeting, HandshakeError, with_timeout},
 };
 use crate::{
-    Channel, FORMER_MEMBER, ObserverConnection, connection::Remote, counters::increment,
+    FORMER_MEMBER, ObserverConnection, connection::Remote, counters::increment,
     credentials::KeyError, inquiry, tasks::Tasks, tls,
 };
 
@@ -118,9 +118,9 @@ fn answer_inquiry(
     from: AllowedKey,
     stream: TlsStream<TcpStream>,
 ) {
-    let Some(service) = connections.services.get(Channel::Blocks).map(Arc::clone) else { return };
+    let services = Arc::clone(&connections.services);
     let hello = connections.hello;
-    let answer = async move { inquiry::answer(stream, hello, from.peer, &*service).await };
+    let answer = async move { inquiry::answer(stream, hello, from.peer, &services).await };
     let Some(task) = tasks.spawn(answer) else { return };
     let previous = connections.inquiries.lock().insert(from.member_key, task);
     if let Some(previous) = previous {

@@ -78,6 +78,45 @@ impl ResumePoint {
         self.files.push((path.to_owned(), Source::Unopened));
     }
 
+    /// Like [`Self::add_copy`], but a missing file is left out, and a small one is read at once.
+    ///
+    /// # Errors
+    /// When it cannot be read.
+    pub fn add_if_present(&mut self, path: &Path) -> Result<(), StoreError> {
+        let added = fs::metadata(path).and_then(|file| match file.len() {
+            ..PAGE_BYTES => fs::read(path).map(|bytes| self.add_bytes(path, bytes)),
+            _ => self.add_copy(path),
+        });
+        match added {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            added => added.map_err(io_error("reading", path)),
+        }
+    }
+
+    /// Adds the wanted files of a directory, which may be missing, without drafts and subdirectories.
+    ///
+    /// # Errors
+    /// When one cannot be read.
+    pub fn add_directory(
+        &mut self,
+        path: &Path,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<(), StoreError> {
+        let entries = match fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            entries => entries.map_err(io_error("listing", path))?,
+        };
+        for entry in entries {
+            let name = entry.file_name().into_string().ok();
+            if name.is_some_and(|it| !it.ends_with(".new") && is_wanted(&it))
+                && !entry.path().is_dir()
+            {
+                self.add_if_present(&entry.path())?;
+            }
+        }
+        Ok(())
+    }
+
     /// Adds a small file with this content.
     pub fn add_bytes(&mut self, path: &Path, bytes: Vec<u8>) {
         self.files.push((path.to_owned(), Source::Bytes(bytes)));

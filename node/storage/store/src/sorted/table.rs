@@ -35,6 +35,7 @@ use parking_lot::{Mutex, RwLock};
 use crate::{
     StoreError,
     files::{io_error, is_damage, remove_if_there, remove_tree, replace},
+    paged::ResumePoint,
 };
 
 const LOG_TARGET: &str = "cairn_node::store::sorted";
@@ -43,6 +44,8 @@ const TAG: &[u8] = b"cairn/table/1";
 
 /// Each save writes the tail, so a longer one moves to the tree.
 const TAIL_BYTES_MAX: usize = 32 << 10;
+
+const RESUMED_BYTES_MAX: usize = 64 << 20;
 
 const CACHE_BYTES: u64 = 2 << 20;
 
@@ -214,6 +217,30 @@ impl Table {
         progress.save.number += 1;
         self.move_tail(&progress.save)?;
         progress.in_tree = progress.save.number;
+        Ok(())
+    }
+
+    /// Adds the table to a resume point as one file, because the files of the tree change in the background. Rows that
+    /// were added after the last save are included. A table above 64 MiB is left out.
+    pub fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        let progress = self.writing.lock();
+        let content = self.content.read();
+        self.check_intact()?;
+        let mut all = Content::default();
+        let mut bytes = 0;
+        for row in content.tree.iter().flat_map(|tree| tree.rows.range(vec![1]..)) {
+            let (key, value) =
+                row.into_inner().map_err(|error| self.tree_error("reading", error))?;
+            bytes += key.len() + value.len();
+            if bytes > RESUMED_BYTES_MAX {
+                return Ok(());
+            }
+            all.tail.insert(key.to_vec(), value.to_vec());
+        }
+        all.tail.extend(content.tail.clone());
+        let save = Save { state: progress.save.state.clone(), ..progress.save };
+        let without_tree = SaveProgress { save, in_tree: 0, is_saved: true };
+        point.add_bytes(&self.path, encode(&without_tree, &all));
         Ok(())
     }
 

@@ -37,6 +37,8 @@ use serde::{
 };
 use sha2::{Digest, Sha256};
 
+use cairn_store::paged::ResumePoint;
+
 use super::classes;
 use crate::trusted::Erasures;
 
@@ -192,6 +194,13 @@ impl KnownErasures {
             let _ = self.save(saved);
         }
         saved.height
+    }
+
+    pub(super) fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        let _saving = self.saved.lock();
+        let list = self.list.read();
+        list.save(&self.table)?;
+        self.table.rows().add_to_resume_point(point)
     }
 
     /// Compares the files with their checksums. [`Self::save_if_due`] begins a damaged list again.

@@ -20,7 +20,7 @@ use cairn_ledger::{
     block::Header,
     ids::{BlockId, Height},
 };
-use cairn_store::{StoreError, StoreReader};
+use cairn_store::{StoreError, StoreReader, paged::ResumePoint};
 use parking_lot::Mutex;
 
 use super::{ROUND, TieredStore};
@@ -30,6 +30,15 @@ const FILE: &str = "block-times";
 const ENTRY_BYTES: usize = 12;
 
 impl TieredStore {
+    /// Adds the times and the erasures of all blocks to a resume point, so that a new volume does not read the backup.
+    ///
+    /// # Errors
+    /// When their files cannot be saved or read.
+    pub fn add_to_resume_point(&self, point: &mut ResumePoint) -> Result<(), StoreError> {
+        self.erasures.add_to_resume_point(point)?;
+        point.add_if_present(&self.times.path)
+    }
+
     /// Takes the times that the node lacks from the backup. Returns whether more blocks are waiting. It leaves out the
     /// rest of a damaged file until the next start or scrub.
     ///
