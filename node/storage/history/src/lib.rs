@@ -380,7 +380,7 @@ impl History {
                 let why =
                     format!("{COPIES}/{height} is lost, and the validator joined from a snapshot");
                 let files =
-                    "index/ (with TiKV: tikv.secret, tikv.keys, tikv.keys.d and tip.pinned)";
+                    "index/ (with TiKV: tikv.*, tip.pinned and rows)";
                 corrupt(height, &format!("{why}: remove {files}, so that it joins again"))
             }
             StoreError::Pruned { .. } => {

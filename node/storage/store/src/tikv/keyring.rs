@@ -32,7 +32,8 @@ use crate::{
 const SMALL_NODES_MAX: usize = if cfg!(test) { 16 } else { 4096 };
 
 /// The last resort when a file on the volume cannot be rebuilt.
-pub(super) const REJOIN_ADVICE: &str = "remove tikv.secret, tikv.keys, tikv.keys.d and tip.pinned, so that all blocks come from peers that have them";
+pub(super) const REJOIN_ADVICE: &str =
+    "remove tikv.*, tip.pinned and rows, so that all blocks come from peers that have them";
 
 /// The first byte of an encrypted piece. A clear piece begins with a length, whose first byte is smaller.
 pub(super) const ENCRYPTED: u8 = 0xFF;
