@@ -548,3 +548,18 @@ fn the_components_are_rendered_too() {
         assert!(text.contains(expected), "{expected}");
     }
 }
+
+#[test]
+fn validators_get_the_size_of_the_cache_only_if_the_spec_has_one() {
+    for tikv in ["managed: {}", "pdEndpoints: ['pd:2379'], keyPrefix: a, plaintext: true"] {
+        let rendered = |cache: &str| {
+            let system = format!(
+                "{{apiVersion: cairndb.io/v1alpha1, kind: BlockchainCluster, metadata: {{name: demo}}, \
+                spec: {{validators: [{{name: alice}}], store: {{type: TiKV}}, tikv: {{{tikv}{cache}}}}}}}"
+            );
+            render(&parse(&system).unwrap(), None, IMAGE).unwrap()
+        };
+        assert!(rendered(", cacheSize: 1.5Gi").contains("cache_mib = 1536\n"), "{tikv}");
+        assert!(!rendered("").contains("cache_mib"), "{tikv}");
+    }
+}

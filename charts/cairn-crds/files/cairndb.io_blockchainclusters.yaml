@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 07fd0c0f57bb3cc6041dbc261c542919
+    cairndb.io/schema-hash: 813be19131a5a9d9ddac506fbe3a27b4
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -743,6 +743,8 @@ spec:
                     type: string
                   tikv:
                     properties:
+                      cache_mib:
+                        type: integer
                       keyspace:
                         maxLength: 1024
                         type: string
@@ -790,8 +792,8 @@ spec:
                   rule: "!has(self.api) || !has(self.api.tls)"
                 - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
                   rule: "!has(self.api) || !has(self.api.keys)"
-                - message: "config.tikv: pd, prefix, keyspace and tls are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
-                  rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))"
+                - message: "config.tikv: pd, prefix, keyspace, tls and cache_mib are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
+                  rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls) && !has(self.tikv.cache_mib))"
               federation:
                 description: The validators of this ledger that other organisations run. None by default.
                 properties:
@@ -1992,6 +1994,8 @@ spec:
                         type: string
                       tikv:
                         properties:
+                          cache_mib:
+                            type: integer
                           keyspace:
                             maxLength: 1024
                             type: string
@@ -2039,8 +2043,8 @@ spec:
                       rule: "!has(self.api) || !has(self.api.tls)"
                     - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
                       rule: "!has(self.api) || !has(self.api.keys)"
-                    - message: "config.tikv: pd, prefix, keyspace and tls are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
-                      rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))"
+                    - message: "config.tikv: pd, prefix, keyspace, tls and cache_mib are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
+                      rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls) && !has(self.tikv.cache_mib))"
                   egressPorts:
                     description: >-
                       Further TCP ports that the NetworkPolicy lets observers connect to. It always
@@ -3590,6 +3594,18 @@ spec:
               tikv:
                 description: The TiKV cluster, if `order` or `store` uses one.
                 properties:
+                  cacheSize:
+                    description: >-
+                      How much of the indexes a validator's volume keeps, such as 5Gi; the rest is
+                      read from TiKV. By default a quarter of the volume, or all if an earlier release
+                      began the store.
+                    maxLength: 24
+                    type: string
+                    x-kubernetes-validations:
+                    - message: a cache must have 1Mi to 64Ti, for example "5Gi"
+                      rule: >-
+                        isQuantity(self) && !quantity(self).isLessThan(quantity('1Mi')) &&
+                        !quantity(self).isGreaterThan(quantity('64Ti'))
                   keyPrefix:
                     description: "Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed. With managed, the name of this object by default."
                     maxLength: 63
@@ -4299,6 +4315,14 @@ spec:
                 the name of a validator must not begin with tikv-, because TiKV's objects have
                 that name
               rule: "!has(self.tikv) || !has(self.tikv.managed) || !self.validators.exists(v, v.name.startsWith('tikv-'))"
+            - fieldPath: .tikv.cacheSize
+              message: "cacheSize is used by nothing: set store.type to TiKV, or remove cacheSize"
+              rule: "!has(self.tikv) || !has(self.tikv.cacheSize) || self.store.type == 'TiKV'"
+            - fieldPath: .tikv.cacheSize
+              message: >-
+                cacheSize must be less than the size of each validator's volume; a quarter of
+                it is usual
+              rule: "!has(self.tikv) || !has(self.tikv.cacheSize) || !isQuantity(self.tikv.cacheSize) || self.validators.all(v, quantity(self.tikv.cacheSize).isLessThan(quantity((has(v.storage) ? v.storage.size : self.storage.data.size))))"
             - fieldPath: .federation.members
               message: "duplicate name: spec.federation.members must not contain validators of spec.validators"
               rule: "!has(self.federation) || !has(self.federation.members) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: c006432dd0320dfd733ee6ddf2f70e80
+    cairndb.io/schema-hash: d4eba6922b0e2b0c8a3f89b4783f9e61
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -1024,6 +1024,8 @@ spec:
                         type: string
                       tikv:
                         properties:
+                          cache_mib:
+                            type: integer
                           keyspace:
                             maxLength: 1024
                             type: string
@@ -1071,8 +1073,8 @@ spec:
                       rule: "!has(self.api) || !has(self.api.tls)"
                     - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
                       rule: "!has(self.api) || !has(self.api.keys)"
-                    - message: "config.tikv: pd, prefix, keyspace and tls are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
-                      rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))"
+                    - message: "config.tikv: pd, prefix, keyspace, tls and cache_mib are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
+                      rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls) && !has(self.tikv.cache_mib))"
                   federation:
                     description: The validators of this ledger that other organisations run. None by default.
                     properties:
@@ -1771,6 +1773,8 @@ spec:
                             type: string
                           tikv:
                             properties:
+                              cache_mib:
+                                type: integer
                               keyspace:
                                 maxLength: 1024
                                 type: string
@@ -1818,8 +1822,8 @@ spec:
                           rule: "!has(self.api) || !has(self.api.tls)"
                         - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
                           rule: "!has(self.api) || !has(self.api.keys)"
-                        - message: "config.tikv: pd, prefix, keyspace and tls are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
-                          rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))"
+                        - message: "config.tikv: pd, prefix, keyspace, tls and cache_mib are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
+                          rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls) && !has(self.tikv.cache_mib))"
                       egressPorts:
                         description: >-
                           Further TCP ports that the NetworkPolicy lets observers connect to. It always
@@ -3369,6 +3373,18 @@ spec:
                   tikv:
                     description: The TiKV cluster, if `order` or `store` uses one.
                     properties:
+                      cacheSize:
+                        description: >-
+                          How much of the indexes a validator's volume keeps, such as 5Gi; the rest is
+                          read from TiKV. By default a quarter of the volume, or all if an earlier release
+                          began the store.
+                        maxLength: 24
+                        type: string
+                        x-kubernetes-validations:
+                        - message: a cache must have 1Mi to 64Ti, for example "5Gi"
+                          rule: >-
+                            isQuantity(self) && !quantity(self).isLessThan(quantity('1Mi')) &&
+                            !quantity(self).isGreaterThan(quantity('64Ti'))
                       keyPrefix:
                         description: "Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed. With managed, the name of this object by default."
                         maxLength: 63
@@ -4078,6 +4094,14 @@ spec:
                     the name of a validator must not begin with tikv-, because TiKV's objects have
                     that name
                   rule: "!has(self.tikv) || !has(self.tikv.managed) || !self.validators.exists(v, v.name.startsWith('tikv-'))"
+                - fieldPath: .tikv.cacheSize
+                  message: "cacheSize is used by nothing: set store.type to TiKV, or remove cacheSize"
+                  rule: "!has(self.tikv) || !has(self.tikv.cacheSize) || self.store.type == 'TiKV'"
+                - fieldPath: .tikv.cacheSize
+                  message: >-
+                    cacheSize must be less than the size of each validator's volume; a quarter of
+                    it is usual
+                  rule: "!has(self.tikv) || !has(self.tikv.cacheSize) || !isQuantity(self.tikv.cacheSize) || self.validators.all(v, quantity(self.tikv.cacheSize).isLessThan(quantity((has(v.storage) ? v.storage.size : self.storage.data.size))))"
                 - fieldPath: .federation.members
                   message: "duplicate name: spec.federation.members must not contain validators of spec.validators"
                   rule: "!has(self.federation) || !has(self.federation.members) || self.federation.members.all(m, !self.validators.exists(v, v.name == m.name))"

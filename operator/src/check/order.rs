@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use cairn_ledger::protocol::Protocol;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
 use super::{
@@ -302,6 +303,7 @@ fn tikv_in(config: &Value, template: &Value) -> Option<TikvSpec> {
         keyspace: tikv["keyspace"].as_str().map(str::to_owned),
         tls: secret.map(|name| TikvTlsSpec { secret_name: name.to_owned() }),
         plaintext: secret.is_none(),
+        cache_size: tikv["cache_mib"].as_u64().map(|mib| Quantity(format!("{mib}Mi"))),
     })
 }
 

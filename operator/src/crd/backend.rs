@@ -2,11 +2,12 @@
 
 use std::fmt;
 
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ManagedTikvSpec, rules};
+use super::{ManagedTikvSpec, rules, schemas};
 use crate::names::ClusterName;
 
 /// What orders the transactions.
@@ -129,6 +130,12 @@ pub struct TikvSpec {
     /// the data. False by default.
     #[serde(default)]
     pub plaintext: bool,
+    /// How much of the indexes a validator's volume keeps, such as 5Gi; the rest is read from TiKV. By default a
+    /// quarter of the volume, or all if an earlier release began the store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schemas::quantity")]
+    #[x_kube(validation = rules::cache_size())]
+    pub cache_size: Option<Quantity>,
 }
 
 impl TikvSpec {
@@ -143,6 +150,7 @@ impl TikvSpec {
             pd_endpoints: ledger.pd_endpoints(),
             key_prefix: key_prefix.clone(),
             tls: Some(TikvTlsSpec { secret_name: ledger.tikv_client_secret() }),
+            cache_size: self.cache_size.clone(),
             ..Self::default()
         }
     }

@@ -486,8 +486,8 @@ pub(super) fn config_fields_are_ours() -> Vec<Rule> {
         rule(&there, &format!("config.{field} is written by the operator: {instead}"))
     };
     let tikv = rule(
-        "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls))",
-        "config.tikv: pd, prefix, keyspace and tls are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here",
+        "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls) && !has(self.tikv.cache_mib))",
+        "config.tikv: pd, prefix, keyspace, tls and cache_mib are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here",
     );
     CONFIG_FIELDS.into_iter().map(one).chain([tikv]).collect()
 }

@@ -63,7 +63,13 @@ pub(super) fn config(_: &mut SchemaGenerator) -> Schema {
         };
     }
     top.insert("api".into(), open(api.into()));
-    let tikv = [("pd", "array"), ("prefix", "string"), ("keyspace", "string"), ("tls", "object")];
+    let tikv = [
+        ("pd", "array"),
+        ("prefix", "string"),
+        ("keyspace", "string"),
+        ("tls", "object"),
+        ("cache_mib", "integer"),
+    ];
     let tikv: serde_json::Map<_, _> = tikv
         .into_iter()
         .map(|(field, kind)| match kind {

@@ -53,6 +53,7 @@ use super::{
 )]
 #[x_kube(validation = rules::tikv_is_there(), validation = rules::tikv_is_used())]
 #[x_kube(validation = rules::names_of_tikv_are_free())]
+#[x_kube(validation = rules::cache_is_used(), validation = rules::cache_fits_volumes())]
 #[x_kube(validation = rules::members_are_not_validators(), validation = rules::federation_size())]
 #[x_kube(validation = rules::fenced_exist())]
 #[x_kube(validation = rules::restore_has_member_keys())]

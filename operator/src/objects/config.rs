@@ -130,12 +130,14 @@ fn peers(checked: &Checked, validator: &ValidatorSpec) -> Value {
 }
 
 fn tikv(tikv: &TikvSpec) -> Value {
-    let TikvSpec { pd_endpoints, key_prefix, keyspace, tls, plaintext: _, managed: _ } = tikv;
+    let TikvSpec { pd_endpoints, key_prefix, keyspace, tls, cache_size, plaintext: _, managed: _ } =
+        tikv;
     let file = |name: &str| format!("{}/{name}", mounts::TIKV_TLS);
     json!({
         "pd": pd_endpoints,
         "prefix": key_prefix,
         "keyspace": keyspace,
+        "cache_mib": cache_size.as_ref().and_then(|size| crate::quantity::bytes(&size.0)).map(|bytes| bytes >> 20),
         "tls": tls.as_ref().map(|_| json!({
             "ca_file": file("ca.crt"),
             "certificate_file": file("tls.crt"),
