@@ -1,6 +1,7 @@
 """A federation of a released program upgrades one validator at a time, while a client writes.
 
-Each new process is killed at several steps of its conversion. Nothing may be lost.
+Each new process is killed at several steps of its conversion. Nothing may be lost. A store in TiKV
+evicts nothing until it gets a size for its cache.
 
 Usage: upgrade.py RELEASED NEW [--base-port PORT] [--store embedded|tikv]
 It needs clients/python/src, clients/spec and e2e/suites/backup in PYTHONPATH: `make test-upgrade` sets that.
@@ -15,6 +16,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
 from threading import Event
@@ -85,6 +87,11 @@ class Validator:
         status = self.status()
         voters = status.get("voting_validators", [])
         return bool(status.get("ready") and status["voting"] and len(voters) == 4)
+
+    def metric(self, name: str) -> int:
+        page = httpx.get(f"http://127.0.0.1:{self.port + 2}/metrics").text
+        lines = (line.split() for line in page.splitlines())
+        return next(int(line[1]) for line in lines if line[:1] == [name])
 
     def pruned_to(self) -> int:
         return int((self.status().get("pruning") or {}).get("pruned_to", 0))
@@ -255,6 +262,27 @@ def check(
     assert ERASED not in json.dumps(report), report
 
 
+def evict(validators: list[Validator], writer: Writer, program: str) -> None:
+    """Gives each validator a cache that its indexes exceed."""
+    for validator in validators:
+        assert validator.metric("cairn_tikv_cache_bytes") == 0, validator.url
+        assert validator.metric("cairn_tikv_evicted_bytes") == 0, validator.url
+    # A debug build then writes its index to files early. Only files are evicted.
+    os.environ["CAIRN_SMALL_INDEX"] = "1"
+    with writer.writing():
+        for validator in validators:
+            validator.process.stop()
+            config = validator.config.read_text()
+            assert "[tikv]\n" in config, config
+            config = config.replace("[tikv]\n", "[tikv]\ncache_mib = 1\n")
+            validator.config.write_text(config)
+            validator.start(program)
+            wait_until_all_vote(validators)
+    # The last one has pruned most of what it could evict.
+    evicted = partial(Validator.metric, name="cairn_tikv_evicted_bytes")
+    until("they evict", lambda: all(map(evicted, validators[:-1])))
+
+
 def upgrade(
     stack: ExitStack, folder: Path, store: str, arguments: argparse.Namespace
 ) -> None:
@@ -284,8 +312,15 @@ def upgrade(
         writer.write(creations=1, transfers=4)
     for validator in validators:
         check(validator, writer, refused, erased)
+    is_upgrade = not os.path.samefile(released, new)
+    if store == "tikv" and is_upgrade:
+        evict(validators, writer, new)
+        writer.write(creations=1, transfers=70)
+        for validator in validators:
+            check(validator, writer, refused, erased)
+            assert validator.metric("cairn_store_damaged_rows_total") == 0
     wait_until_all_vote(validators)
-    for validator in validators if not os.path.samefile(released, new) else []:
+    for validator in validators if is_upgrade else []:
         validator.process.stop()
         validator.start(released)
         assert validator.process.child.wait(PATIENCE_S) == FORMAT_TOO_NEW
