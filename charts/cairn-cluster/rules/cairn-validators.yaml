@@ -415,7 +415,7 @@ groups:
       severity: critical
     annotations:
       summary: "TiKV does not respond to {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}"
-      description: "The validator can neither read nor write its state: reads get STORE_UNAVAILABLE, and its vote is missing. Validators that share this TiKV fail together, and then clients cannot write. It continues automatically when TiKV responds."
+      description: "Reads of older data get STORE_UNAVAILABLE. The validator stops voting once a block needs such data, or its volume is almost full; a chain's only validator stops at once. Validators that share this TiKV fail together. It continues automatically when TiKV responds."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnStoreUnreachable.md"
   - alert: CairnStoreDamaged
     expr: |-
@@ -427,6 +427,17 @@ groups:
       summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} found missing or damaged data in its store"
       description: "{{ $value | humanize }} blocks, files or rows within an hour. The validator never served them, and replaces them if a peer or its backup has a copy. But its disk fails, another program writes to its store, or TiKV lost data."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnStoreDamaged.md"
+  - alert: CairnTikvBehind
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_tikv_tail_age_seconds) > 60
+      unless on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_store_reachable) == 0
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "TiKV is {{ $value | humanizeDuration }} behind {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}"
+      description: "TiKV responds, but takes the validator's blocks too slowly or not at all. They stay on its volume. When that is almost full, commits wait for TiKV."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvBehind.md"
   - alert: CairnTikvErrors
     expr: |-
       sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (rate(cairn_tikv_call_seconds_count{outcome=~"unreachable|bug"}[10m]))
@@ -437,7 +448,7 @@ groups:
       severity: warning
     annotations:
       summary: "{{ $value | humanizePercentage }} of the calls to TiKV by {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fail"
-      description: "The validator retries them, which slows commits and reads. TiKV or the network to it has a problem."
+      description: "The validator retries them, which slows reads, and keeps blocks longer on its volume. TiKV or the network to it has a problem."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvErrors.md"
 - name: cairn.tikv
   rules:

@@ -29,6 +29,7 @@ const ALWAYS: &[Values] = &[
             "cairn_tls_certificate_expiry_seconds",
             "cairn_store_damaged_rows_total",
             "cairn_store_repaired_total",
+            "cairn_tikv_tail_age_seconds",
             "cairn_log_recoveries_total",
             "cairn_duplicate_identity",
             "cairn_order_absent",

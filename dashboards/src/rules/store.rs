@@ -2,7 +2,7 @@
 
 use super::{Alert, AlertTest, Severity, alice};
 
-pub(super) const ALERTS: &[Alert] = &[STORE_UNREACHABLE, STORE_DAMAGED, TIKV_ERRORS];
+pub(super) const ALERTS: &[Alert] = &[STORE_UNREACHABLE, STORE_DAMAGED, TIKV_BEHIND, TIKV_ERRORS];
 
 const STORE_UNREACHABLE: Alert = Alert {
     name: "CairnStoreUnreachable",
@@ -14,7 +14,7 @@ const STORE_UNREACHABLE: Alert = Alert {
     ",
     cluster_expression: None,
     summary: "TiKV does not respond to {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}",
-    description: "The validator can neither read nor write its state: reads get STORE_UNAVAILABLE, and its vote is missing. Validators that share this TiKV fail together, and then clients cannot write. It continues automatically when TiKV responds.",
+    description: "Reads of older data get STORE_UNAVAILABLE. The validator stops voting once a block needs such data, or its volume is almost full; a chain's only validator stops at once. Validators that share this TiKV fail together. It continues automatically when TiKV responds.",
     tests: &[
         AlertTest::new("PD is unreachable")
             .series(&[
@@ -55,6 +55,39 @@ const STORE_DAMAGED: Alert = Alert {
     ],
 };
 
+const TIKV_BEHIND: Alert = Alert {
+    name: "CairnTikvBehind",
+    severity: Severity::Warning,
+    hold: "5m",
+    expression: "
+        max by (VALIDATOR) (cairn_tikv_tail_age_seconds{SCOPE}) > 60
+        unless on (VALIDATOR) max by (VALIDATOR) (cairn_store_reachable{SCOPE}) == 0
+    ",
+    cluster_expression: None,
+    summary: "TiKV is {{ $value | humanizeDuration }} behind {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }}",
+    description: "TiKV responds, but takes the validator's blocks too slowly or not at all. They stay on its volume. When that is almost full, commits wait for TiKV.",
+    tests: &[
+        AlertTest::new("TiKV stays five minutes behind")
+            .series(&[
+                ("cairn_tikv_tail_age_seconds{alice}", "1+0x4 300+0x20"),
+                ("cairn_store_reachable{alice}", "1+0x25"),
+            ])
+            .fires_at("15m", &[alice("5m 0s")]),
+        AlertTest::new("it catches up after an outage")
+            .series(&[
+                ("cairn_tikv_tail_age_seconds{alice}", "0+60x12 400 100 1+0x10"),
+                ("cairn_store_reachable{alice}", "0+0x11 1+0x13"),
+            ])
+            .silent_at("14m"),
+        AlertTest::new("it is unreachable, for which there is another alert")
+            .series(&[
+                ("cairn_tikv_tail_age_seconds{alice}", "0+60x25"),
+                ("cairn_store_reachable{alice}", "0+0x25"),
+            ])
+            .silent_at("15m"),
+    ],
+};
+
 const TIKV_ERRORS: Alert = Alert {
     name: "CairnTikvErrors",
     severity: Severity::Warning,
@@ -66,7 +99,7 @@ const TIKV_ERRORS: Alert = Alert {
     ",
     cluster_expression: None,
     summary: "{{ $value | humanizePercentage }} of the calls to TiKV by {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fail",
-    description: "The validator retries them, which slows commits and reads. TiKV or the network to it has a problem.",
+    description: "The validator retries them, which slows reads, and keeps blocks longer on its volume. TiKV or the network to it has a problem.",
     tests: &[
         AlertTest::new("one in ten")
             .series(&[

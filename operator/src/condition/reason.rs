@@ -179,6 +179,10 @@ reasons! {
     ClockJumped,
     /// The time of the last block is ahead of the clocks.
     LedgerTimeAhead,
+    /// The TiKV with a node's store does not respond.
+    TikvUnreachable,
+    /// Committed blocks have waited for TiKV for more than a minute.
+    TikvBehind,
 
     // The quorum, and trust in the federation.
 

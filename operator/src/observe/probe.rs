@@ -211,8 +211,10 @@ fn merge(status: JsonObject, identity: JsonObject) -> ProbeResult {
     let newest_protocol = identity.get("newest_protocol").and_then(Value::as_u64);
     let newest_protocol = newest_protocol.and_then(|number| u16::try_from(number).ok());
     let clock: cairn_api_types::ClockStatus = parse(status.clone())?;
+    let tikv: cairn_api_types::TikvStatus = parse(status.clone())?;
     let mut report = NodeReport::from_responses(parse(status)?, &parse(identity)?);
     report.attention.extend(clock.needs_attention());
+    report.attention.extend(tikv.needs_attention());
     Ok(NodeReport { newest_protocol, ..report })
 }
 

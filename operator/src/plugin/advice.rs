@@ -91,6 +91,8 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::HistoryAtRisk,         "bring back the backup or the validators that had the blocks. For an observer that lacks blocks: set spec.observers.restore, then delete its claim and its pod"),
     (Reason::SigningStateLost,      "start the other validators; if all run, recover the chain: docs/guides/recovery.md#after-the-loss-of-a-quorum"),
     (Reason::UnprovenMarks,         "if a restore has taken back an erasure, erase its transactions again: cairn erase --unproven"),
+    (Reason::TikvUnreachable,       "bring back TiKV, or the network to it, before the volumes fill; restart no validator, because a start needs TiKV"),
+    (Reason::TikvBehind,            "give TiKV more stores or space, or reduce the load, before the volumes fill"),
     (Reason::SeveralLogs,           "all members set spec.order.type to Raft, or all to Direct; each can keep its own TiKV as its store"),
     (Reason::ClockJumped,           "correct the clock of the pod's machine before the pod restarts; if the new time is right, delete the pod"),
     (Reason::LedgerTimeAhead,       "correct a clock that is behind; otherwise keep the ledger, and count deadlines from the time of its last block"),

@@ -27,7 +27,7 @@ pub(super) fn row() -> Row {
             Panel::lines("Index flushes", Unit::Seconds, "Time to write the new rows of the index, which has the state. It happens in the background, and slows votes down only on a slow disk.")
                 .add(Query::new("median", quantile("0.5", "cairn_snapshot_seconds")).may_be_empty("only when the index was flushed"))
                 .add(Query::new("p99", quantile("0.99", "cairn_snapshot_seconds")).may_be_empty("only when the index was flushed")),
-            Panel::states("Store reachable", &[(0, "unreachable", "red"), (1, "reachable", "green")], "Whether the store of each validator responds. A store on the validator's own disk always does. While TiKV does not respond, no blocks are decided and clients get 503 STORE_UNAVAILABLE.")
+            Panel::states("Store reachable", &[(0, "unreachable", "red"), (1, "reachable", "green")], "Whether the store of each validator responds. A store on the validator's own disk always does. While TiKV does not respond, new blocks stay on the volume, and reads of older data get 503 STORE_UNAVAILABLE.")
                 .query(VALIDATOR, by_validator("cairn_store_reachable")),
             Panel::lines("Repaired", Unit::Count, "Damaged blocks that a validator replaced by those of a peer, damaged files that it made again, and how often it fetched its copy of the ordered log again. Any value above 0: its disk loses or damages data, or older data was restored.")
                 .query("{{cairndb_io_validator}}: records", format!("sum by (cairndb_io_validator) ({})", faults("cairn_store_repaired_total")))
@@ -66,6 +66,21 @@ pub(super) fn tikv() -> Row {
     Row::collapsed(
         "TiKV",
         vec![
+            Panel::lines("TiKV behind", Unit::Seconds, "Age of the oldest committed block that only the validator's volume has. About a second is normal. If it grows, TiKV is unreachable, full or too slow.")
+                .query(VALIDATOR, by_validator("cairn_tikv_tail_age_seconds")),
+            Panel::lines("Blocks not in TiKV", Unit::Exact, "Committed blocks that wait on the volume for TiKV, and the number of validators that cannot reach it. If the blocks grow while all reach it, TiKV is full or too slow.")
+                .query(VALIDATOR, by_validator("cairn_tikv_tail_blocks"))
+                .add(Query::new("validators without TiKV", "sum(max by (cairndb_io_validator) (cairn_tikv_unreachable{@}))").colour("text").dashed()),
+            Panel::lines("Bytes not in TiKV", Unit::Bytes, "Size of the blocks that wait for TiKV. If it grows, compare it with the free space: with less than 128 MiB free, commits wait for TiKV.")
+                .query(VALIDATOR, by_validator("cairn_tikv_tail_bytes")),
+            Panel::lines("Evicted from the volume", Unit::Bytes, "Bytes of the indexes that only TiKV has, and the size of the cache. If reads become slow as the evicted bytes grow, raise `tikv.cache_mib`.")
+                .sized(12, 7)
+                .query(VALIDATOR, by_validator("cairn_tikv_evicted_bytes"))
+                .add(Query::new("smallest cache", "min(cairn_tikv_cache_bytes{@})").colour("text").dashed()),
+            Panel::lines("Pages read from TiKV", Unit::PerSecond, "Pages of 16 KiB that were not in the cache. If the rate stays high, raise `tikv.cache_mib`. Any missing page is damage: check *Damaged rows*.")
+                .sized(12, 7)
+                .query(VALIDATOR, rate_by_validator("cairn_tikv_fetched_pages_total"))
+                .add(Query::new("missing", "sum(rate(cairn_tikv_missing_pages_total{@}[$__rate_interval]))").colour("red").dashed()),
             Panel::lines("Call latency, p99", Unit::Seconds, "Latency of calls to TiKV including retries, by kind. If it is high here and low in TiKV's own dashboards, the network is slow.")
                 .add(Query::new("{{kind}}", quantile_by("0.99", "kind", "cairn_tikv_call_seconds")).may_be_empty(WITH_TIKV)),
             Panel::lines("Calls", Unit::PerSecond, "Calls to TiKV per second, by kind. They follow the load. If there are many more calls than blocks, check *Search behind* and the read requests.")
@@ -75,7 +90,7 @@ pub(super) fn tikv() -> Row {
             Panel::lines("Scrubbed blocks", Unit::PerSecond, "Blocks in TiKV whose rows were read again and compared. The scrub never ends. At 0 with TiKV in use, it is stuck: check the log.")
                 .sized(12, 7)
                 .query(VALIDATOR, rate_by_validator("cairn_store_scrubbed_blocks_total")),
-            Panel::lines("Damaged rows", Unit::Count, "Missing or wrong rows and blocks in TiKV. Any value above 0: another program changed the data of the validators in TiKV, or TiKV lost data. docs/guides/tikv.md says what to do.")
+            Panel::lines("Damaged rows", Unit::Count, "Missing or wrong rows, pages and blocks in TiKV. Any value above 0: another program changed the data of the validators in TiKV, or TiKV lost data. docs/guides/tikv.md says what to do.")
                 .sized(12, 7)
                 .add(Query::new(VALIDATOR, format!("sum by (cairndb_io_validator) ({})", faults("cairn_store_damaged_rows_total"))).may_be_empty(AFTER_ERRORS)),
         ],

@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use cairn_api_types::{ClockStatus, NodeIdentity, WithClock};
+use cairn_api_types::{ClockStatus, NodeIdentity, TikvStatus, WithClock, WithTikv};
 use cairn_ledger::{genesis::Genesis, ids::PublicKey, protocol::Protocol};
 use cairn_mempool::Mempool;
 use cairn_query::Query;
@@ -118,17 +118,21 @@ async fn metrics(State(admin): AdminState, headers: HeaderMap) -> Response {
 }
 
 async fn status(State(admin): AdminState) -> Response {
-    Json(with_clock(&*admin.status.borrow(), &admin.metrics)).into_response()
+    Json(with_added_fields(&*admin.status.borrow(), &admin.metrics)).into_response()
 }
 
-/// Adds the fields about time to either form of the status.
-pub(crate) fn with_clock<T>(status: T, metrics: &Metrics) -> WithClock<T> {
+/// Adds the fields about time and TiKV to either form of the status.
+pub(crate) fn with_added_fields<T>(status: T, metrics: &Metrics) -> WithTikv<WithClock<T>> {
     let clock = ClockStatus {
         clock_jump_seconds: metrics.clock_jump.get().unsigned_abs(),
         ledger_ahead_seconds: metrics.ledger_ahead.get().unsigned_abs(),
         expiry_wait_seconds: metrics.expiry_wait.get().unsigned_abs(),
     };
-    WithClock { status, clock }
+    let mut tikv = TikvStatus::default();
+    tikv.tikv_unreachable = metrics.tikv_unreachable.get() != 0;
+    tikv.tikv_behind_blocks = metrics.tikv_tail_blocks.get().unsigned_abs();
+    tikv.tikv_behind_seconds = metrics.tikv_tail_age.get().unsigned_abs();
+    WithTikv { status: WithClock { status, clock }, tikv }
 }
 
 /// The response of `/identity`. [`NodeIdentity`] is released, and can get no field.

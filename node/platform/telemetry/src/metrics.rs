@@ -188,7 +188,7 @@ cairn_metrics::metrics! {
     store_reachable: Gauge = gauge("cairn_store_reachable", "boolean");
     /// Blocks that were read to find damage, and in TiKV compared with their rows.
     store_scrubbed: Counter = counter("cairn_store_scrubbed_blocks_total", "blocks");
-    /// Blocks, rows and files that were missing or wrong when they were read or compared.
+    /// Blocks, rows, pages and files that were missing or wrong when they were read or compared.
     store_damaged: Counter = counter("cairn_store_damaged_rows_total", "rows");
     /// Damaged blocks that were replaced by those of a peer, and damaged files that were made again.
     store_repaired: Counter = counter("cairn_store_repaired_total", "records");
@@ -196,6 +196,22 @@ cairn_metrics::metrics! {
     store_read: Gauge = gauge("cairn_store_scrubbed_timestamp_seconds", "seconds");
     /// Times that the search index was damaged and was built again.
     search_repairs: Counter = counter("cairn_search_repairs_total", "repairs");
+    /// 1 while the store is in a TiKV that does not respond, else 0.
+    tikv_unreachable: Gauge = gauge("cairn_tikv_unreachable", "boolean");
+    /// Committed blocks that are not in TiKV yet: the tail.
+    tikv_tail_blocks: Gauge = gauge("cairn_tikv_tail_blocks", "blocks");
+    /// Size of the tail.
+    tikv_tail_bytes: Gauge = gauge("cairn_tikv_tail_bytes", "bytes");
+    /// Age of the tail's oldest block.
+    tikv_tail_age: Gauge = gauge("cairn_tikv_tail_age_seconds", "seconds");
+    /// Size of the cache on the volume; 0 if nothing is evicted.
+    tikv_cache_bytes: Gauge = gauge("cairn_tikv_cache_bytes", "bytes");
+    /// Bytes of the indexes that only TiKV has.
+    tikv_evicted_bytes: Gauge = gauge("cairn_tikv_evicted_bytes", "bytes");
+    /// Pages of the indexes that were read from TiKV.
+    tikv_fetched_pages: Counter = counter("cairn_tikv_fetched_pages_total", "pages");
+    /// Those that were missing or wrong.
+    tikv_missing_pages: Counter = counter("cairn_tikv_missing_pages_total", "pages");
     /// Duration of a call to TiKV, including its retries.
     tikv_calls: Histograms = histograms(
         "cairn_tikv_call_seconds", "seconds",

@@ -1,6 +1,8 @@
 //! `cairn status`: shows height and readiness of validators.
 
-use cairn_api_types::{ClockStatus, NodeStatus, SinkStatus, Status, attention::Attention};
+use cairn_api_types::{
+    ClockStatus, NodeStatus, SinkStatus, Status, TikvStatus, attention::Attention,
+};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_ledger::planted;
 use cairn_tables::json::Json;
@@ -92,7 +94,13 @@ fn needs_attention(status: &Json) -> Vec<Attention> {
     let of_api = serde_json::from_str(&text).map(|it: Status| it.needs_attention());
     let of_admin_port = |_| serde_json::from_str(&text).map(|it: NodeStatus| it.needs_attention());
     let clock: ClockStatus = serde_json::from_str(&text).unwrap_or_default();
-    [of_api.or_else(of_admin_port).unwrap_or_default(), clock.needs_attention()].concat()
+    let tikv: TikvStatus = serde_json::from_str(&text).unwrap_or_default();
+    [
+        of_api.or_else(of_admin_port).unwrap_or_default(),
+        clock.needs_attention(),
+        tikv.needs_attention(),
+    ]
+    .concat()
 }
 
 /// Whether a validator is ready although it is alone and does not vote, as after the restore of a chain's only one.
@@ -189,6 +197,8 @@ fn cells(status: &Json) -> Vec<String> {
     for why in ["signer_problem", "store_change"].iter().filter_map(|it| status[it].as_str()) {
         cells.push(format!("({why})"));
     }
+    let tikv: TikvStatus = serde_json::from_str(&status.to_string()).unwrap_or_default();
+    cells.extend(tikv.describe_lag().map(|lag| format!("({lag})")));
     for field in ["no_election_because", "observers_problem", "links_problem"] {
         cells.extend(status[field].as_str().map(|why| format!("(a change waits: {why})")));
     }

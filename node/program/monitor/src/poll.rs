@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_api_types::{ClockStatus, NodeStatus};
+use cairn_api_types::{ClockStatus, NodeStatus, TikvStatus};
 use cairn_ledger::{genesis::Genesis, limits::VALIDATORS_MAX};
 use ureq::{Agent, http::header, tls::TlsConfig};
 
@@ -149,6 +149,7 @@ pub(super) struct Response {
     pub(super) at: Timestamp,
     pub(super) status: NodeStatus,
     pub(super) clock: ClockStatus,
+    pub(super) tikv: TikvStatus,
     /// Its metrics, or why they could not be read.
     pub(super) metrics: Result<ValidatorMetrics, String>,
     /// Its genesis, if this poll fetched it.
@@ -207,6 +208,7 @@ impl Poller {
         let text = self.get("/status", STATUS_BYTES_MAX)?;
         let status = read_status(&text)?;
         let clock = serde_json::from_slice(&text).unwrap_or_default();
+        let tikv = serde_json::from_slice(&text).unwrap_or_default();
         let at = Timestamp::now(&self.since);
         let metrics = self.get("/metrics", METRICS_BYTES_MAX).and_then(|page| {
             let page = String::from_utf8(page).map_err(|_| "invalid UTF-8".to_owned())?;
@@ -215,7 +217,7 @@ impl Poller {
         let unknown =
             !status.chain_id.is_empty() && self.genesis_chain.as_ref() != Some(&status.chain_id);
         let members = if unknown { self.members(&status.chain_id) } else { None };
-        Ok(Response { started, at, status, clock, metrics, members })
+        Ok(Response { started, at, status, clock, tikv, metrics, members })
     }
 
     fn members(&mut self, chain_id: &str) -> Option<Members> {

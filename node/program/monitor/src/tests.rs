@@ -13,7 +13,7 @@ use ratatui::{
 };
 use serde_json::Value;
 
-use cairn_api_types::{ClockStatus, NodeStatus, PeerConnection, Phase};
+use cairn_api_types::{ClockStatus, NodeStatus, PeerConnection, Phase, TikvStatus};
 
 use super::{
     history::History,
@@ -139,6 +139,7 @@ impl World {
             at,
             status,
             clock: ClockStatus::default(),
+            tikv: TikvStatus::default(),
             metrics,
             members,
         })
@@ -220,6 +221,7 @@ fn status_only(status: NodeStatus) -> Response {
         at,
         status,
         clock: ClockStatus::default(),
+        tikv: TikvStatus::default(),
         metrics: Ok(ValidatorMetrics::default()),
         members: None,
     }

@@ -55,6 +55,10 @@ pub enum Cause {
     ClockJumped,
     /// The time of the last block is ahead of the clock.
     LedgerTimeAhead,
+    /// The TiKV with the node's store does not respond.
+    TikvUnreachable,
+    /// Committed blocks have waited for TiKV for more than a minute.
+    TikvBehind,
 }
 
 impl Cause {
@@ -71,6 +75,8 @@ impl Cause {
         Self::SeveralLogs,
         Self::ClockJumped,
         Self::LedgerTimeAhead,
+        Self::TikvUnreachable,
+        Self::TikvBehind,
     ];
 
     /// Its name in JSON, which is also the reason of the operator's condition.
@@ -87,6 +93,8 @@ impl Cause {
             Self::SeveralLogs => "SeveralLogs",
             Self::ClockJumped => "ClockJumped",
             Self::LedgerTimeAhead => "LedgerTimeAhead",
+            Self::TikvUnreachable => "TikvUnreachable",
+            Self::TikvBehind => "TikvBehind",
         }
     }
 
@@ -104,6 +112,8 @@ impl Cause {
             Self::SeveralLogs => "CairnLogBypassed",
             Self::ClockJumped => "CairnClockJumped",
             Self::LedgerTimeAhead => "CairnLedgerTimeAhead",
+            Self::TikvUnreachable => "CairnStoreUnreachable",
+            Self::TikvBehind => "CairnTikvBehind",
         }
     }
 }
@@ -175,7 +185,8 @@ impl fmt::Display for Attention {
 }
 
 impl NodeStatus {
-    /// What needs a person at this node, the most severe first. [`crate::ClockStatus`] has the rest.
+    /// What needs a person at this node, the most severe first. [`crate::ClockStatus`] and
+    /// [`crate::TikvStatus`] have the rest.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let Self { pruning, reads_only_because, ledger_links, sinks, signer_problem, .. } = self;
         let is_needed = self.ready && !self.quorum;
@@ -245,7 +256,7 @@ mod tests {
     use cairn_ledger::ids::ChainId;
 
     use super::*;
-    use crate::{ClockStatus, erasures::ErasureProgress};
+    use crate::{ClockStatus, TikvStatus, erasures::ErasureProgress};
 
     fn status(link: LinkState, sink: SinkState, reads_only_because: &str) -> NodeStatus {
         let link = LinkStatus {
@@ -282,7 +293,10 @@ mod tests {
         status.protocol = 4;
         let clock =
             ClockStatus { clock_jump_seconds: 9, ledger_ahead_seconds: 99, expiry_wait_seconds: 0 };
-        let all = [status.needs_attention(), clock.needs_attention()].concat();
+        let behind = TikvStatus { tikv_behind_seconds: 61, ..TikvStatus::default() };
+        let of_tikv = [TikvStatus { tikv_unreachable: true, ..behind }, behind]
+            .map(|it| it.needs_attention());
+        let all = [status.needs_attention(), clock.needs_attention(), of_tikv.concat()].concat();
         let mut causes: Vec<_> = all.iter().map(|attention| attention.cause).collect();
         // A validator has only one reason not to vote.
         status.not_voting_because = Some(format!("{SKIPS_HEIGHT}, and signs again from height 9"));
@@ -296,6 +310,12 @@ mod tests {
 
     #[test]
     fn retries_and_chosen_states_need_no_person() {
+        let moving = TikvStatus {
+            tikv_behind_blocks: 900,
+            tikv_behind_seconds: 60,
+            tikv_unreachable: false,
+        };
+        assert_eq!(moving.needs_attention(), []);
         for link in [LinkState::Open, LinkState::Closed] {
             let status = status(link, SinkState::Failing, "the observer forwards no writes");
             assert_eq!(status.needs_attention(), []);

@@ -35,7 +35,7 @@ pub struct WithClock<T> {
 }
 
 impl ClockStatus {
-    /// What needs a person. These causes are less severe than all others.
+    /// What needs a person.
     pub fn needs_attention(&self) -> Vec<Attention> {
         let mut all = Vec::new();
         if self.clock_jump_seconds > 0 {

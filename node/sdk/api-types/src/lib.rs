@@ -41,6 +41,7 @@ pub mod schema;
 mod search;
 mod sinks;
 pub mod status;
+mod tikv_status;
 #[doc(hidden)]
 pub mod time;
 mod transactions;
@@ -89,4 +90,6 @@ pub use sinks::{SinkState, SinkStatus};
 pub use status::{Link, PeerConnection, Status, Versions};
 #[doc(hidden)]
 pub use status::{MemberEntry, NodeStatus, OpenElection, Phase};
+#[doc(hidden)]
+pub use tikv_status::{TikvStatus, WithTikv};
 pub use transactions::{Reason, Report, TransactionStatus};

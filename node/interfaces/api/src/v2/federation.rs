@@ -204,7 +204,7 @@ async fn get_status(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
             bigchaindb: UPSTREAM_VERSION.to_owned(),
         },
     };
-    Ok(with_height(tip.height, Json(crate::admin::with_clock(status, &api.metrics))))
+    Ok(with_height(tip.height, Json(crate::admin::with_added_fields(status, &api.metrics))))
 }
 
 /// Routes

@@ -11,7 +11,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use cairn_api_types::{
-    ClockStatus, Problem, codes,
+    ClockStatus, Problem, TikvStatus, codes,
     registers::{AssetState, FrozenParent},
 };
 use serde_json::{Value, json};
@@ -244,6 +244,8 @@ fn describe_added_fields(schemas: &mut Value) {
     frozen_by["description"] = "The freeze of the asset or of a party that stops the claim".into();
     let clock = serde_json::to_value(ClockStatus::schema()).expect("it has text keys only");
     let of_clock = |field| ("Status", field, clock["properties"][field].clone());
+    let tikv = serde_json::to_value(TikvStatus::schema()).expect("it has text keys only");
+    let of_tikv = |field| ("Status", field, tikv["properties"][field].clone());
     let additions = [
         ("Asset", "state", json!({"$ref": "#/components/schemas/AssetState"})),
         ("Holding", "decimals", state["decimals"].clone()),
@@ -255,6 +257,9 @@ fn describe_added_fields(schemas: &mut Value) {
         of_clock("clock_jump_seconds"),
         of_clock("ledger_ahead_seconds"),
         of_clock("expiry_wait_seconds"),
+        of_tikv("tikv_unreachable"),
+        of_tikv("tikv_behind_blocks"),
+        of_tikv("tikv_behind_seconds"),
         ("Step", "decimals", state["decimals"].clone()),
         ("Supply", "decimals", state["decimals"].clone()),
     ];

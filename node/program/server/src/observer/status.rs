@@ -81,7 +81,6 @@ fn complete_status(node: &Node, status: NodeStatus) -> NodeStatus {
     let set = federation.set();
     let unavailable =
         store.unavailable_because().map(|why| format!("the store cannot be reached: {why}"));
-    metrics.store_reachable.set(unavailable.is_none().into());
     if status.not_ready_because.is_none() {
         node.catching_up.finish();
     }

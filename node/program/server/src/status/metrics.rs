@@ -3,7 +3,7 @@
 use cairn_api::NodeStatus;
 use cairn_chain::deterministic::ChainStatus;
 use cairn_mesh::Peer;
-use cairn_store::{DamageCounts, Store};
+use cairn_store::{DamageCounts, Store, TikvStatus};
 use cairn_telemetry::metrics::{Metrics, advance_to, value_of};
 
 use super::{
@@ -61,7 +61,6 @@ impl StatusReporter {
 
     pub(super) fn update_quorum_metrics(&self, chain: &ChainStatus, view: &QuorumView<'_>) {
         let metrics = &self.metrics;
-        metrics.store_reachable.set(i64::from(view.unavailable_because.is_none()));
         metrics.quorum_margin.set(view.margin());
         metrics.voting_power_reachable.set(value_of(view.power()));
         metrics.voting_power.set(value_of(self.set.total_power()));
@@ -82,12 +81,32 @@ impl StatusReporter {
 /// Updates the metrics of the store, and returns the sums of its damage and that of the search index.
 pub(crate) fn measure_store(store: &dyn Store, metrics: &Metrics) -> DamageCounts {
     metrics.unloaded_filters.set(value_of(store.unloaded_filter_bytes()));
+    let tikv = store.status().tikv.unwrap_or_default();
+    measure_tikv(&tikv, metrics);
+    // A store that commits without TiKV is available, and yet cannot be reached.
+    let is_reachable = tikv.unreachable_because.is_none() && store.unavailable_because().is_none();
+    metrics.store_reachable.set(is_reachable.into());
     let DamageCounts { blocks, damaged, repaired, read_ms } = store.damage_counts();
     advance_to(&metrics.store_scrubbed, blocks);
-    // The search index is built again by itself.
-    let search = metrics.search_repairs.get();
-    advance_to(&metrics.store_damaged, damaged + search);
-    advance_to(&metrics.store_repaired, repaired + search);
+    let rebuilt = rebuilt_count(metrics);
+    advance_to(&metrics.store_damaged, damaged + rebuilt);
+    advance_to(&metrics.store_repaired, repaired + rebuilt);
     metrics.store_read.set(value_of(read_ms.unwrap_or(0) / 1000));
-    DamageCounts { blocks, damaged: damaged + search, repaired: repaired + search, read_ms }
+    DamageCounts { blocks, damaged: damaged + rebuilt, repaired: repaired + rebuilt, read_ms }
+}
+
+/// The damage of the search index and of pages in TiKV. Their files are built again, so it counts as repaired too.
+pub(super) fn rebuilt_count(metrics: &Metrics) -> u64 {
+    metrics.search_repairs.get() + metrics.tikv_missing_pages.get()
+}
+
+fn measure_tikv(tikv: &TikvStatus, metrics: &Metrics) {
+    metrics.tikv_unreachable.set(tikv.unreachable_because.is_some().into());
+    metrics.tikv_tail_blocks.set(value_of(tikv.tail_blocks));
+    metrics.tikv_tail_bytes.set(value_of(tikv.tail_bytes));
+    metrics.tikv_tail_age.set(value_of(tikv.tail_age.as_secs()));
+    metrics.tikv_cache_bytes.set(value_of(tikv.files.cache_bytes.unwrap_or(0)));
+    metrics.tikv_evicted_bytes.set(value_of(tikv.files.evicted_bytes));
+    advance_to(&metrics.tikv_fetched_pages, tikv.files.fetched_pages);
+    advance_to(&metrics.tikv_missing_pages, tikv.files.missing_pages);
 }

@@ -296,7 +296,8 @@ impl StatusReporter {
     /// counted when their repair begins.
     fn damage_counts(&self) -> DamageCounts {
         let store = self.store.damage_counts();
-        let others = self.metrics.log_recoveries.get() + self.metrics.search_repairs.get();
+        let others =
+            self.metrics.log_recoveries.get() + super::metrics::rebuilt_count(&self.metrics);
         DamageCounts { damaged: store.damaged + others, repaired: store.repaired + others, ..store }
     }
 
