@@ -1,5 +1,6 @@
 //! Follows the tutorial on README's manifest, while a client writes and an application pays through the gateway.
-//! Between its sections, TiKV fails and is maintained. Before the restore, the whole namespace is deleted.
+//! Between its sections, TiKV fails and is maintained, and a validator loses its volume.
+//! Before the restore, the whole namespace is deleted.
 
 mod faults;
 mod servers;
@@ -47,6 +48,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     guide.follow(scenario, "Watch it")?;
     check_monitors(scenario)?;
     second_day(scenario, &federation, &client)?;
+    faults::lose_a_volume(scenario, &federation, &client)?;
 
     let backup_begun = Instant::now();
     guide.follow(scenario, "Back up")?;

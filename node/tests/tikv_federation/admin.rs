@@ -3,6 +3,7 @@
 
 use std::{collections::HashSet, ops::Range};
 
+use cairn_ledger::protocol::Protocol;
 use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Pair, Settings, Write};
 
@@ -32,13 +33,24 @@ impl TikvFederation {
         world
     }
 
-    /// Creates the federation without starting its validators.
+    /// Starts a federation with the protocol of a new ledger, whose commits do not wait for TiKV.
+    pub(crate) fn start_new(test: &str) -> Self {
+        let mut world = Self::found_of(Protocol::DEFAULT.number(), test, &["--base-port", "0"]);
+        world.federation.start_all();
+        world
+    }
+
+    /// Creates a federation of protocol 1 without starting its validators.
     pub(crate) fn found(test: &str, options: &[&str]) -> Self {
+        Self::found_of(1, test, options)
+    }
+
+    fn found_of(protocol: u16, test: &str, options: &[&str]) -> Self {
         let scratch = Scratch::new(&format!("{test}-servers"));
         let servers = Servers::start_with(&scratch.0, options);
         let backend = in_tikv(&servers.pd);
         let hand = TikvAdmin::of(&backend);
-        let federation = Federation::found_in(test, 4, &backend);
+        let federation = Federation::found_of(protocol, test, 4, 4, &backend);
         Self { federation, hand, servers, _scratch: scratch }
     }
 
@@ -168,13 +180,17 @@ impl TikvAdmin {
     /// The height of a validator's tip, and that of the last block with stored pieces.
     pub(crate) fn tip_and_last_block(&self, state: &[u8]) -> (u64, u64) {
         let tip = self.get(&[state, b"0tip"].concat()).expect("it has a tip");
+        // In a key, the first byte of the height is its stripe.
+        let height = |bytes: &[u8]| u64::from_be_bytes(bytes[..8].try_into().unwrap()) << 8 >> 8;
+        let mut last = 0;
         let from = [state, b"b"].concat();
-        let to = [state, b"c"].concat();
-        let last = self.scan(from.clone()..to, 1, true).pop();
-        let height = |bytes: &[u8]| u64::from_be_bytes(bytes[..8].try_into().unwrap());
-        // The value has a layout byte and the chain id before the height; the key has the family
-        // before it.
-        (height(&tip[1 + 32..]), last.map_or(0, |(key, _)| height(&key[from.len()..])))
+        let mut to = [state, b"c"].concat();
+        while let Some((key, _)) = self.scan(from.clone()..to, 1, true).pop() {
+            last = last.max(height(&key[from.len()..]));
+            to = key[..=from.len()].to_vec();
+        }
+        // The value has a layout byte and the chain id before the height.
+        (height(&tip[1 + 32..]), last)
     }
 }
 
@@ -194,9 +210,13 @@ fn slot(key: &[u8], value: &[u8]) -> Slot {
 
 /// The number of pending transactions of a validator.
 pub(crate) fn pending_transactions(node: &Node) -> Option<u64> {
+    metric(node, "cairn_pending_transactions")
+}
+
+/// The value of a validator's metric without labels.
+pub(crate) fn metric(node: &Node, name: &str) -> Option<u64> {
     let (_, metrics) = node.asks(node.admin, "/metrics")?;
-    let name = "cairn_pending_transactions ";
-    metrics.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+    metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
 }
 
 /// The store that leads the first region, according to PD.

@@ -3,14 +3,17 @@
 
 use std::time::Duration;
 
+use cairn_ledger::protocol::Protocol;
 use cairn_testing::tikv::Servers;
 use cairn_tikv::{Client, Settings, Write};
 
 use super::{
+    admin::{TikvFederation, metric},
+    archives::run,
     backend,
     client::Load,
     crashes::further,
-    federation::{Backend, Federation, Scratch, until},
+    federation::{Backend, Federation, Node, Scratch, until},
     in_tikv,
 };
 
@@ -72,7 +75,7 @@ fn the_chain_continues_after_a_restart_of_pd_with_the_timing_of_production() {
 }
 
 #[test]
-fn the_chain_waits_while_all_servers_are_down_and_continues() {
+fn a_chain_of_protocol_1_waits_while_all_servers_are_down_and_continues() {
     let (servers, federation, _scratch) = start("tikv-gone");
     let load = Load::start(&federation.ports(), 4);
     further(&load, 20);
@@ -80,16 +83,90 @@ fn the_chain_waits_while_all_servers_are_down_and_continues() {
     for name in &names {
         servers.kill(name);
     }
-    for node in &federation.nodes {
-        until("it says that its store is away", || {
-            let status = node.status()?;
-            let why = status["not_ready_because"].as_str()?.to_owned();
-            (status["ready"] == false && why.contains("store")).then_some(())
-        });
-    }
+    federation.nodes.iter().for_each(waits_for_its_store);
     servers.revive();
     further(&load, 20);
     all_recover(&federation, load);
+    federation.nothing_alarming();
+}
+
+fn waits_for_its_store(node: &Node) {
+    until("it says that its store is away", || {
+        let status = node.status()?;
+        let why = status["not_ready_because"].as_str()?.to_owned();
+        (status["ready"] == false && why.contains("store")).then_some(())
+    });
+}
+
+#[test]
+fn the_chain_goes_on_while_all_servers_are_down_and_tikv_catches_up() {
+    let world = TikvFederation::start_new("tikv-behind");
+    let TikvFederation { federation, hand, servers, .. } = &world;
+    let load = Load::start(&federation.ports(), 4);
+    further(&load, 20);
+    servers.processes().iter().for_each(|(name, _)| servers.kill(name));
+    for node in &federation.nodes {
+        until("it is ready, and says that TiKV is away and behind", || {
+            let status = node.status()?;
+            let is_behind = status["tikv_behind_blocks"].as_u64()? > 0
+                && status["tikv_behind_seconds"].as_u64()? > 1;
+            (status["ready"] == true && status["tikv_unreachable"] == true && is_behind)
+                .then_some(())
+        });
+        assert_eq!(metric(node, "cairn_store_reachable"), Some(0));
+        assert!(metric(node, "cairn_tikv_tail_bytes") > Some(0));
+    }
+    further(&load, 20);
+    let node = &federation.nodes[0];
+    let needs_attention = cairn_base::exit::ExitCode::NeedsAttention as i32;
+    let said = run(node, needs_attention, &format!("status --url http://127.0.0.1:{}", node.api));
+    assert!(String::from_utf8_lossy(&said).contains("s behind)"), "{said:?}");
+
+    servers.revive();
+    all_recover(federation, load);
+    for node in &federation.nodes {
+        let state = hand.state_prefix(&node.name);
+        until("TiKV has its last block", || {
+            let status = node.status()?;
+            let is_quiet =
+                status["tikv_behind_blocks"].is_null() && status["tikv_unreachable"].is_null();
+            (is_quiet && status["height"] == hand.tip_and_last_block(&state).0).then_some(())
+        });
+        assert_eq!(metric(node, "cairn_store_reachable"), Some(1));
+    }
+    federation.nothing_alarming();
+}
+
+#[test]
+fn blocks_that_tikv_lacks_survive_a_kill_of_all_validators() {
+    let mut world = TikvFederation::start_new("tikv-tail-kill");
+    let TikvFederation { federation, servers, .. } = &mut world;
+    let load = Load::start(&federation.ports(), 4);
+    further(&load, 20);
+    servers.processes().iter().for_each(|(name, _)| servers.kill(name));
+    further(&load, 30);
+    federation.nodes.iter_mut().for_each(Node::kill);
+    servers.revive();
+    federation.start_all();
+    all_recover(federation, load);
+    federation.nothing_alarming();
+}
+
+#[test]
+fn a_sole_validator_waits_while_all_servers_are_down_and_continues() {
+    let scratch = Scratch::new("tikv-sole-servers");
+    let servers = Servers::start(&scratch.0);
+    let backend = Backend { order: "direct", ..in_tikv(&servers.pd) };
+    let protocol = Protocol::DEFAULT.number();
+    let mut federation = Federation::found_of(protocol, "tikv-sole", 1, 1, &backend);
+    federation.start_all();
+    let node = &federation.nodes[0];
+    let first = node.commits();
+    servers.processes().iter().for_each(|(name, _)| servers.kill(name));
+    assert_eq!(node.tries_to_commit(), None);
+    waits_for_its_store(node);
+    servers.revive();
+    federation.agrees_on(&[first, node.commits()]);
     federation.nothing_alarming();
 }
 

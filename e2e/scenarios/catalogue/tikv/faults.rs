@@ -1,14 +1,16 @@
-//! Failures of PDs and stores. With one of them away, the client must be able to write.
+//! Failures of PDs, stores and a validator's volume. With one of them away, the client must be able to write.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use serde_json::Value;
 
 use super::{
     LEDGER,
     servers::{Servers, pods},
 };
 use crate::{
+    catalogue::members::votes_on_an_empty_volume,
     client::Client,
     federation::Federation,
     nodes::signal,
@@ -90,7 +92,38 @@ pub(super) fn lose_leading_pd(servers: &Servers, client: &Client) -> anyhow::Res
     })
 }
 
-/// Stops all stores for a while. The status names the store, and no validator denies a committed transaction.
+/// Deletes a validator's volume. It must vote again, and continue with the keys that it has in TiKV.
+pub(super) fn lose_a_volume(
+    scenario: &Scenario,
+    federation: &Federation,
+    client: &Client,
+) -> anyhow::Result<()> {
+    let validator = federation.validators.last().context("there is no validator")?;
+    let before = stores_in_tikv(scenario, federation, validator)?;
+    ensure!(before.len() == 1, "{validator} has the stores {before:?}");
+    votes_on_an_empty_volume(scenario, federation, validator)?;
+    goes_on(scenario, client)?;
+    let after = stores_in_tikv(scenario, federation, validator)?;
+    ensure!(after == before, "{validator} had the store {before:?}, and now has {after:?}");
+    federation.wait_for(scenario, "Ready", "True").map(drop)
+}
+
+/// The paths in TiKV of the stores of all volumes that a validator has had.
+fn stores_in_tikv(
+    scenario: &Scenario,
+    federation: &Federation,
+    validator: &str,
+) -> anyhow::Result<Vec<String>> {
+    let (pod, path) = (federation.pod(validator), format!("{LEDGER}/v-{validator}"));
+    let list = ["cairn", "tikv", "list", &path, "--config=/etc/cairn/cairn.toml", "--output=json"];
+    scenario.until(&format!("the stores of {validator} are listed"), || {
+        let listed = scenario.kubectl_quiet(&[&["exec", &pod, "--"], &list[..]].concat())?;
+        let listed: Value = serde_json::from_str(&listed)?;
+        listed["ranges"].as_array().into_iter().flatten().map(|it| text(&it["path"])).collect()
+    })
+}
+
+/// Stops all stores for a while. The status names TiKV, and no validator denies a committed transaction.
 pub(super) fn stop_all_stores(
     scenario: &Scenario,
     federation: &Federation,
@@ -105,10 +138,10 @@ pub(super) fn stop_all_stores(
 }
 
 fn reports_the_loss(scenario: &Scenario, federation: &Federation, id: &str) -> anyhow::Result<()> {
-    scenario.until("the status says that the store cannot be reached", || {
-        let found = federation.condition(scenario, "Available")?;
+    scenario.until("the status says that TiKV does not respond", || {
+        let found = federation.condition(scenario, "NodesHealthy")?;
         let message = found["message"].as_str().unwrap_or_default();
-        ensure!(message.starts_with("the store cannot be reached"), "{found}");
+        ensure!(message.contains("TiKV does not respond"), "{found}");
         Ok(())
     })?;
     for validator in &federation.validators {
