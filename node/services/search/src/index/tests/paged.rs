@@ -313,6 +313,8 @@ fn the_index_follows_a_change_of_the_store() {
         node.use_tikv(Some(0));
         node.add(1);
         eventually("the index is closed", || search.height().is_err());
+        // It would be open again by now if it did not wait.
+        std::thread::sleep(Duration::from_millis(500));
         search.add_to_resume_point(&mut ResumePoint::default()).unwrap();
         node.pager().settle().unwrap();
         assert_eq!(node.maps(), BTreeSet::new(), "a search still maps the files");
