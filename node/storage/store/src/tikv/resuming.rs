@@ -11,7 +11,7 @@ use cairn_ledger::{genesis::Genesis, ids::Height, planted};
 use cairn_tikv::Space;
 
 use super::{
-    KEYRING_FILE, KEYRING_PARTS_DIRECTORY, SECRET_FILE, TikvStore,
+    KEYRING_FILE, KEYRING_PARTS_DIRECTORY, SCRUB_POSITION_FILE, SECRET_FILE, TikvStore,
     authenticated::Secret,
     families::PRUNED,
     indexing::index_directory_in,
@@ -44,6 +44,8 @@ impl TikvStore {
         if exists(&tree)? {
             resume_point.add_copy(&tree).map_err(io_error("opening", &tree))?;
         }
+        // Without it, a new volume would begin to read all blocks at once.
+        resume_point.add_if_present(&path(SCRUB_POSITION_FILE))?;
         self.mover.move_through(self.index.height())?;
         resume_point.add_bytes(&path(pinned::FILE), self.mover.encode_pin());
         resume_point.add_bytes(&path(layout::FILE), self.layout.encode());
