@@ -84,16 +84,21 @@ pub fn rehearse<T, R>(
     if store.pager().is_none() {
         return scope;
     }
-    let mut pending = Vec::from_iter(items);
+    let items = Vec::from_iter(items);
     if is_rehearsing() {
         // The outer rehearsal fetches for this one.
-        pending.iter().for_each(|item| drop(read(item)));
+        items.iter().for_each(|item| drop(read(item)));
         return scope;
     }
-    with_kept(Kept::make_room);
+    let mut pending = Vec::from_iter(&items);
     let mut asked = Asked::default();
-    for _ in 0..ROUNDS_MAX {
-        let round = Round::run(&mut pending, &mut read);
+    for number in 0..ROUNDS_MAX {
+        let round = Round::run(&mut pending, &mut |item| read(item));
+        // What an earlier rehearsal has fetched stays, unless this one needs its room.
+        if number == 0 && with_kept(|kept| kept.make_room_for(&round)) == Some(true) {
+            pending = Vec::from_iter(&items);
+            continue;
+        }
         if !matches!(asked.fetch(round), Some(true)) {
             break;
         }
@@ -111,11 +116,14 @@ fn with_kept<R>(work: impl FnOnce(&mut Kept) -> R) -> Option<R> {
 }
 
 impl Kept {
-    fn make_room(&mut self) {
-        if self.pages.len() > PAGES_MAX / 2 {
+    /// Returns whether it has dropped anything.
+    fn make_room_for(&mut self, round: &Round) -> bool {
+        let drops_pages = round.pages.is_some() && self.pages.len() > PAGES_MAX / 2;
+        if drops_pages {
             self.pages.clear();
         }
-        self.parts.make_room();
+        let drops_parts = round.parts.is_some() && self.parts.make_room();
+        drops_pages || drops_parts
     }
 }
 

@@ -74,11 +74,14 @@ struct Parts {
 }
 
 impl BlockParts {
-    pub(crate) fn make_room(&self) {
+    /// Returns whether it has dropped the parts.
+    pub(crate) fn make_room(&self) -> bool {
         let mut parts = self.0.lock();
-        if parts.bytes > KEPT_BYTES_MAX / 2 {
+        let is_crowded = parts.bytes > KEPT_BYTES_MAX / 2;
+        if is_crowded {
             *parts = Parts::default();
         }
+        is_crowded
     }
 
     /// Returns false if so many bytes do not fit.
