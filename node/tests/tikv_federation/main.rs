@@ -35,6 +35,7 @@ mod partial_writes;
 mod production;
 #[path = "../processes/protocol_5.rs"]
 mod protocol_5;
+mod reads;
 mod resuming;
 mod state;
 mod tampering;
