@@ -300,8 +300,17 @@ impl Directory {
         if crate::tikv::has_layout(&self.path).unwrap_or(true) { TIKV_FORMAT } else { FORMAT }
     }
 
+    /// Makes earlier versions refuse the directory, before it gets the layout of a store in TiKV.
+    pub(super) fn label_for_tikv(&self, chain: ChainId) -> Result<(), StoreError> {
+        if self.format() == TIKV_FORMAT { Ok(()) } else { self.write_label_of(TIKV_FORMAT, chain) }
+    }
+
     fn write_label(&self, chain: ChainId) -> Result<(), StoreError> {
-        let label = serde_json::to_string(&Label { format: self.format(), chain });
+        self.write_label_of(self.format(), chain)
+    }
+
+    fn write_label_of(&self, format: u32, chain: ChainId) -> Result<(), StoreError> {
+        let label = serde_json::to_string(&Label { format, chain });
         let line = label.expect("a label is JSON") + "\n";
         replace(&self.join(LABEL), |file| file.write_all(line.as_bytes()))
     }

@@ -51,13 +51,6 @@ use cairn_base::{
 };
 use parking_lot::Mutex;
 
-pub(crate) use self::{
-    batch::is_in_batch,
-    cache::FILE as CACHE_FILE,
-    extent::Pages,
-    rehearsal::{defer_part, kept_parts},
-    resume_point::{KEPT_FILE as KEPT_RESUME_POINTS_FILE, restore_resume_point},
-};
 pub use self::{
     batch::read_in_batches,
     file::{PagedFile, Residence},
@@ -65,6 +58,13 @@ pub use self::{
     map::{MAP_SUFFIX, paged_name, remove_paged_file},
     rehearsal::{REHEARSED_MAX, ReadScope, is_rehearsing, rehearse},
     resume_point::{ResumePoint, Ticket},
+};
+pub(crate) use self::{
+    batch::{is_in_batch, read_as_batch},
+    cache::FILE as CACHE_FILE,
+    extent::Pages,
+    rehearsal::{defer_part, kept_parts},
+    resume_point::{KEPT_FILE as KEPT_RESUME_POINTS_FILE, restore_resume_point},
 };
 use self::{cache::PageCache, file::Paging, resume_point::ResumePoints};
 use crate::{
@@ -251,7 +251,13 @@ impl Pager {
     /// Checks the uploaded pages that the volume has too, and uploads those again that TiKV lacks. The owners of the
     /// files check the evicted ones.
     pub(crate) fn scrub(&self, pace: &Pace<'_>) -> io::Result<()> {
-        self.open_files().iter().try_for_each(|file| file.scrub(pace))
+        let files = self.open_files();
+        let extents: Vec<_> = files.iter().flat_map(|file| file.extents()).collect();
+        if extents.is_empty() {
+            return Ok(());
+        }
+        files.iter().try_for_each(|file| file.scrub(pace))?;
+        self.pages.repair_catalog(&extents).map_err(io::Error::other)
     }
 
     fn is_running(&self) -> bool {

@@ -20,7 +20,10 @@ use cairn_ledger::ids::Height;
 use super::{Index, Manifest, Progress, draft::is_unfinished_snapshot};
 use crate::{
     BackupBlocks, StoreError,
-    files::{corrupt, exists, io_error, remove_if_there, remove_tree, sync_directory},
+    files::{
+        BUILD_RESERVE_BYTES, corrupt, exists, io_error, remove_if_there, remove_tree,
+        sync_directory,
+    },
     paged::Pager,
 };
 
@@ -141,6 +144,15 @@ impl IndexDirectory {
     pub(crate) fn remove_aside(&self) {
         // Ignore errors: a leftover index only wastes space.
         let _ = remove_tree(&self.aside());
+    }
+
+    /// Fails unless the disk has room to go on with long work on this index. One that is evicted meanwhile needs less.
+    pub(super) fn check_room_to_build(&self) -> Result<(), StoreError> {
+        let pager = self.pager.as_ref().filter(|pager| pager.can_evict());
+        pager.inspect(|pager| pager.make_room());
+        let reserve = if pager.is_some() { 2 * RESERVE_BYTES } else { BUILD_RESERVE_BYTES };
+        // The room is measured in the parent, because the directory may not exist yet.
+        check_room(&self.path.with_file_name(""), reserve).map_err(io_error("making", &self.path))
     }
 
     /// Fails unless the disk has room to build a second index of the same size.

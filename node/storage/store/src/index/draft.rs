@@ -7,7 +7,6 @@
 
 use std::mem;
 
-use cairn_base::files::check_room;
 use cairn_ledger::{
     block::Block,
     cores::Cores,
@@ -23,7 +22,6 @@ use super::{
 use crate::{
     BlockTree, IdRange, Rows, SnapshotPart, StoreError, UnfinishedSnapshot,
     chunk::{ChunkReader, CommitStatus, PastRows, refused, steps},
-    files::{BUILD_RESERVE_BYTES, io_error},
     pool::AllCores,
 };
 
@@ -125,8 +123,13 @@ impl DraftIndex {
         let (true, Some(state), Some(last_id)) = (is_same, progress.state, index.last_id()?) else {
             return Err(refused("the store has no part of it"));
         };
-        index.check_files_while(&Default::default(), &|_| is_running())?;
-        Ok((Self { index, limits, state }, ChunkReader::after(last_id)))
+        match index.check_files_while(&Default::default(), &|_| is_running()) {
+            // An outage of TiKV must not cost the download. Later reads and the scrub check the files too.
+            Ok(()) | Err(StoreError::Unreachable(_)) => {
+                Ok((Self { index, limits, state }, ChunkReader::after(last_id)))
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Adds [chunks](crate::chunk) of the snapshot at a height.
@@ -152,8 +155,7 @@ impl DraftIndex {
         reader: &mut ChunkReader,
         bytes: &[u8],
     ) -> Result<(), StoreError> {
-        let path = &self.index.directory.path;
-        check_room(path, BUILD_RESERVE_BYTES).map_err(io_error("making", path))?;
+        self.index.directory.check_room_to_build()?;
         let chunk = reader.read(bytes).map_err(refused)?;
         let unspent = steps::take_created(chunk.steps).map_err(refused)?;
         let rows = self.hash_and_encode(height, &chunk.past, &unspent)?;

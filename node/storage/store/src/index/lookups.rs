@@ -27,7 +27,7 @@ use super::{
 use crate::{
     Committed, Created, Located, Rows, StoreError,
     files::{corrupt, read_error},
-    paged::{Wait, is_in_batch},
+    paged::{Wait, is_in_batch, read_as_batch},
 };
 
 /// Most rows take one read of this size.
@@ -333,11 +333,13 @@ impl Index {
                 Err(_) => Files::of(&tables),
             }
         };
-        // The result lacks the memtables, and an error occurs again below. Commits must not wait for TiKV's timeout.
-        if let Err(error @ StoreError::Unreachable(_)) = read(&Lookup::in_files(self, &files)) {
-            return Err(error);
-        }
-        read(&Lookup::in_tables(self, &self.tables.read(), Wait::Allowed))
+        read_as_batch(|| {
+            // The result lacks the memtables, and any other error occurs again below.
+            if let Err(error @ StoreError::Unreachable(_)) = read(&Lookup::in_files(self, &files)) {
+                return Err(error);
+            }
+            read(&Lookup::in_tables(self, &self.tables.read(), Wait::Allowed))
+        })
     }
 
     /// See [`crate::StoreReader::locate`].

@@ -157,13 +157,15 @@ impl Run {
         let path = path_of(directory, info.number);
         let file =
             PagedFile::open(&path, pager, Residence::Evictable).map_err(read_error(&path, 0))?;
+        file.keep_from(info.footer_at());
         let length = file.length().map_err(read_error(&path, 0))?;
         if length < info.bytes {
             return Err(corrupt(&path, length, "it is too short"));
         }
         let summary = PagedFile::open(&summary::path_beside(&path), pager, Residence::Kept);
         let open = |summary| Summary::open(summary, info, seed_of(info.number, salt));
-        if let Some((sections, summary)) = summary.ok().and_then(open) {
+        let summary = summary.map_or(Ok(None), open).map_err(read_error(&path, 0))?;
+        if let Some((sections, summary)) = summary {
             return Ok(Self { info, path, file, salt, sections, guide: Guide::Summary(summary) });
         }
         let at = info.footer_at();

@@ -53,6 +53,20 @@ pub fn read_in_batches<T: Sync, R: Send>(items: &[T], read: impl Fn(&T) -> R + S
     items.chunks(BATCH_READS_MAX).flat_map(|items| run_batch(items, &read)).collect()
 }
 
+/// Runs one read as a batch, so that it holds none of its locks while TiKV is asked.
+pub(crate) fn read_as_batch<R>(read: impl Fn() -> R) -> R {
+    if is_in_batch() {
+        return read();
+    }
+    let batch = Arc::<Batch>::default();
+    loop {
+        match batch.attempt(&read) {
+            Some(result) => return result,
+            None => batch.fetch_wanted(),
+        }
+    }
+}
+
 /// Whether this thread runs a read of a batch.
 pub(crate) fn is_in_batch() -> bool {
     BATCH.with_borrow(Option::is_some) || is_rehearsing()

@@ -193,6 +193,17 @@ impl Pages {
         }
     }
 
+    /// Enters those extents into the catalog again that it has lost.
+    pub(super) fn repair_catalog(&self, extents: &[Extent]) -> Result<(), StoreError> {
+        let catalog = self.catalog()?;
+        let is_lost = |extent: &&Extent| {
+            catalog.get(&extent.id()).copied().unwrap_or(0) < lanes_of(extent.pages)
+        };
+        let entry = |extent: &Extent| (catalog_key(&extent.id()), vec![LANES]);
+        let entries: Vec<_> = extents.iter().filter(is_lost).map(entry).collect();
+        if entries.is_empty() { Ok(()) } else { self.0.put_each(entries) }
+    }
+
     /// Deletes the pages of an extent, and then its entry in the catalog.
     pub(super) fn delete(&self, id: &ExtentId, lanes: u8) -> Result<(), StoreError> {
         for lane in 0..lanes.min(LANES) {

@@ -52,6 +52,8 @@ pub(super) struct Paging {
     pub(super) residence: Residence,
     /// The number of whole pages that never change.
     finished: AtomicU64,
+    /// The pages from this one on are not evicted.
+    first_kept: AtomicU64,
     /// Reads of the volume hold this lock, so that their pages are not evicted meanwhile.
     map: RwLock<PageMap>,
     /// Locked while pages are moved. It says whether this process has made the last extent, and so may add to it.
@@ -158,6 +160,13 @@ impl PagedFile {
         Ok(())
     }
 
+    /// Keeps the bytes from an offset on from being evicted, such as those that are needed to open the file.
+    pub fn keep_from(&self, offset: u64) {
+        if let Some(paging) = &self.paging {
+            paging.first_kept.store(offset / PAGE_BYTES, SeqCst);
+        }
+    }
+
     /// Reads exactly these bytes.
     ///
     /// # Errors
@@ -249,6 +258,7 @@ impl Pager {
             name,
             residence,
             finished: AtomicU64::new(0),
+            first_kept: AtomicU64::new(u64::MAX),
             map: RwLock::new(map),
             owns_last_extent: Mutex::new(false),
         });
@@ -279,7 +289,8 @@ impl Paging {
         if self.residence == Residence::Kept || self.is_removed() {
             return 0;
         }
-        (self.finished.load(SeqCst) * PAGE_BYTES).saturating_sub(self.evicted_bytes())
+        let pages = self.finished.load(SeqCst).min(self.first_kept.load(SeqCst));
+        (pages * PAGE_BYTES).saturating_sub(self.evicted_bytes())
     }
 
     pub(super) fn extents(&self) -> Vec<Extent> {

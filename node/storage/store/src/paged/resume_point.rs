@@ -165,7 +165,7 @@ pub(super) struct ResumePoints {
     last: Vec<ExtentId>,
     /// The last one whose ticket a peer has taken.
     deposited: Vec<ExtentId>,
-    /// The chunks of the last one's copies, by their hashes. A new process uploads all again.
+    /// The chunks of the copies in the last one and in failed attempts since, by their hashes. A new process uploads all again.
     chunks: HashMap<blake3::Hash, Extent>,
     /// The extents that the last search for garbage has found unused.
     pub(super) suspects: HashSet<ExtentId>,
@@ -199,7 +199,8 @@ impl ResumePoints {
     }
 
     pub(super) fn extents(&self) -> impl Iterator<Item = ExtentId> {
-        self.last.iter().chain(&self.deposited).copied()
+        let chunks = self.chunks.values().map(Extent::id);
+        self.last.iter().chain(&self.deposited).copied().chain(chunks)
     }
 }
 
@@ -228,6 +229,16 @@ impl Upload<'_> {
         Err(io::Error::other(StoreError::Unreachable(
             "the indexes are still being uploaded".to_owned(),
         )))
+    }
+
+    /// Returns the entries, and the extent of their list.
+    fn all(&mut self, point: &ResumePoint) -> Result<(Vec<Entry>, Extent), StoreError> {
+        let mut entries = Vec::new();
+        for (path, source) in &point.files {
+            entries.push(self.entry(path, source).map_err(io_error("uploading", path))?);
+        }
+        let list = self.new_extent(&encode_list(&entries));
+        Ok((entries, list.map_err(io_error("uploading", &self.pager.directory))?))
     }
 
     fn entry(&mut self, path: &Path, source: &Source) -> io::Result<Entry> {
@@ -264,7 +275,8 @@ impl Upload<'_> {
             let chunk = read(at, CHUNK_BYTES.min(paged - at))?;
             let hash = blake3::hash(&chunk);
             let known = self.earlier_chunks.get(&hash).copied();
-            let extent = known.map_or_else(|| self.new_extent(&chunk), Ok)?;
+            let extent = known
+                .map_or_else(|| self.check_time().and_then(|()| self.new_extent(&chunk)), Ok)?;
             self.chunks.insert(hash, extent);
             extents.push(extent);
         }
@@ -323,15 +335,18 @@ impl Pager {
             earlier_chunks: &kept.chunks,
             chunks: HashMap::new(),
         };
-        let mut entries = Vec::new();
-        for (path, source) in &resume_point.files {
-            entries.push(upload.entry(path, source).map_err(io_error("uploading", path))?);
-        }
-        let list = upload.new_extent(&encode_list(&entries));
-        let list = list.map_err(io_error("uploading", &self.directory))?;
+        let uploaded = upload.all(resume_point);
+        let chunks = upload.chunks;
+        let (entries, list) = match uploaded {
+            Ok(uploaded) => uploaded,
+            Err(error) => {
+                kept.chunks.extend(chunks);
+                return Err(error);
+            }
+        };
+        kept.chunks = chunks;
         // A newer process would not keep these pages.
         (self.fence)()?;
-        kept.chunks = upload.chunks;
         let extents = entries.iter().flat_map(|entry| &entry.extents).chain([&list]);
         kept.last = extents.map(Extent::id).collect();
         kept.number = clock::unix_ms().max(kept.number + 1);

@@ -4,7 +4,7 @@
 use std::{fs, io::Write, path::Path, sync::Arc};
 
 use cairn_base::files::Space;
-use cairn_ledger::ids::Height;
+use cairn_ledger::ids::{ChainId, Height};
 
 use super::{
     authenticated::AuthenticatedKeys,
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     StoreError,
-    files::{exists, io_error, is_damage, replace},
+    files::{Directory, exists, io_error, is_damage, replace},
 };
 
 pub(super) const FILE: &str = "tikv.layout";
@@ -47,10 +47,11 @@ pub(crate) fn has_layout(directory: &Path) -> Result<bool, StoreError> {
 }
 
 impl Layout {
-    /// Reads the layout from either place, or chooses it. TiKV has it afterwards.
+    /// Reads the layout from either place, or chooses it. Both have it afterwards.
     pub(super) fn read_or_choose(
         tikv: &Arc<AuthenticatedKeys>,
-        directory: &Path,
+        directory: &Directory,
+        chain: ChainId,
         pinned: Option<&StoredTip>,
     ) -> Result<Self, StoreError> {
         let values = tikv.get_authentic(vec![LAYOUT.to_vec(), TIP.to_vec()])?;
@@ -61,7 +62,13 @@ impl Layout {
             let first = last.map_or(0, |last| last + UNFINISHED_BLOCKS_MAX + 1);
             Self { first_striped: Height(first.next_multiple_of(TURN_BLOCKS)) }
         };
-        let layout = Self::read(directory)?.or(in_tikv).unwrap_or_else(chosen);
+        let on_volume = Self::read(directory.path())?;
+        let layout = on_volume.or(in_tikv).unwrap_or_else(chosen);
+        // The label comes first: an earlier version that ran afterwards would write blocks where the layout has none.
+        if on_volume.is_none() {
+            directory.label_for_tikv(chain)?;
+            replace(&directory.join(FILE), |file| file.write_all(&layout.encode()))?;
+        }
         if in_tikv != Some(layout) {
             tikv.update(LAYOUT, move |_| Ok(Some(layout.encode())))?;
         }
@@ -76,14 +83,6 @@ impl Layout {
             Err(error) if is_damage(&error) => Ok(None),
             Err(error) => Err(io_error("reading", &path)(error)),
         }
-    }
-
-    /// Writes the file, unless it is intact.
-    pub(super) fn save(self, directory: &Path) -> Result<(), StoreError> {
-        if Self::read(directory)? == Some(self) {
-            return Ok(());
-        }
-        replace(&directory.join(FILE), |file| file.write_all(&self.encode()))
     }
 
     /// The size of the cache on the volume of a directory; `None` if nothing is evicted.

@@ -27,6 +27,7 @@ use super::{
     signals::Signals,
     stored_tip::StoredTip,
     stripes::StripedKeys,
+    tail::TailBlock,
     tip_selection::TipSelection,
 };
 use crate::{
@@ -146,7 +147,8 @@ impl OpenedKeys {
     ) -> Result<Self, StoreError> {
         let keys =
             ReadKeys::open(Arc::clone(&remote), directory.path(), &secret, &genesis, findings)?;
-        let layout = Layout::read_or_choose(&keys.tikv, directory.path(), keys.pinned.stored())?;
+        let layout =
+            Layout::read_or_choose(&keys.tikv, &directory, genesis.chain(), keys.pinned.stored())?;
         keys.use_layout(layout);
         keys.tikv
             .keyring
@@ -155,9 +157,6 @@ impl OpenedKeys {
         let watermark = selection.watermark;
         let stored = selection.claim(keys.pinned.stored())?;
         let ReadKeys { tikv, mut pinned, .. } = keys;
-        // From here on, earlier versions refuse the directory.
-        layout.save(directory.path())?;
-        directory.restore_label(genesis.chain())?;
         // The selected tip is lower than the pinned tip if TiKV has lost blocks. Only here does the pin go back.
         if !pinned.stored().is_some_and(|pinned| pinned.has_same_block(&stored)) {
             pinned.pin(&stored)?;
@@ -168,9 +167,18 @@ impl OpenedKeys {
             let lowered = Watermark { height: stored.tip.height, block: stored.tip.block };
             tikv.update(WATERMARK, move |_| Ok(Some(lowered.encode())))?;
         }
-        let stored = tikv.tail.load(&stored)?;
+        let stored = tikv.tail.load(&stored, |block| has_current_key(&tikv, block))?;
         Ok(Self { genesis, tikv, remote, stored, pinned, layout, secret, directory })
     }
+}
+
+/// Whether a block of the tail can be decrypted. It cannot after its erasure, or with a new keyring.
+fn has_current_key(tikv: &AuthenticatedKeys, block: &TailBlock) -> bool {
+    let height = block.stored.tip.height;
+    let (Ok(version), Some(piece)) = (tikv.keyring.version(height), block.rows.first()) else {
+        return false;
+    };
+    piece.0 == version.key(&blocks::key(height, 0)) && version.to_row(piece.clone()).is_some()
 }
 
 /// Whether the first version of the pinned block is in TiKV, and encrypted. That proves that there was a keyring.

@@ -183,7 +183,11 @@ impl Tail {
     }
 
     /// Takes the blocks that continue a tip, and returns the tip after them.
-    pub(super) fn load(&self, moved: &StoredTip) -> Result<StoredTip, StoreError> {
+    pub(super) fn load(
+        &self,
+        moved: &StoredTip,
+        is_readable: impl Fn(&TailBlock) -> bool,
+    ) -> Result<StoredTip, StoreError> {
         let failed = io_error("reading", &self.directory);
         fs::create_dir_all(&self.directory).map_err(&failed)?;
         sync_directory(&self.directory.with_file_name(""))?;
@@ -218,7 +222,7 @@ impl Tail {
         let mut last = moved.clone();
         while let Some((_, record)) = latest.remove(&last.tip.height.next()) {
             let block = record.read(&self.directory)?;
-            if block.parent != last.tip.block {
+            if block.parent != last.tip.block || !is_readable(&block) {
                 break;
             }
             last = StoredTip { writer: moved.writer, ..block.stored };

@@ -6,13 +6,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cairn_base::{clock::Stopwatch, files::check_room};
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::Height;
 
 use super::{Indexer, Work};
 use crate::{
     BackupCursor, Problem, Rows, StoreError,
-    files::{BUILD_RESERVE_BYTES, corrupt, io_error},
+    files::corrupt,
     index::{EncodedRows, Index, run::Run, summaries::index_memory, writing::MergeBelow},
     progress_log::ProgressLog,
     rows::ParsedBlock,
@@ -289,9 +289,8 @@ impl Indexer {
         let path = &self.directory.path;
         match (task, error) {
             // The task was cut short on purpose, or the store cannot supply a block now, as when TiKV is unreachable.
-            // That is no fault of the index. Only a renewal is reported, because `renew` has discarded the new index
-            // and must begin again at the first block.
-            (_, StoreError::Unreachable(_)) if task != Task::Renew => {}
+            // That is no fault of the index.
+            (_, StoreError::Unreachable(_)) => {}
             (Task::Renew, _) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be replaced");
                 self.findings.add(Problem::IndexNotReplaced, self.directory.renewal().path, error);
@@ -396,9 +395,10 @@ impl Indexer {
         // without a new index.
         let added = if self.is_irreplaceable() { Ok(true) } else { self.add_blocks(renewal) };
         let next = match &added {
-            // The new index is kept. At a damaged block it continues once a peer has supplied that block.
-            Ok(false) | Err(StoreError::Damaged { .. }) => {
-                renewal.as_ref().map(|renewal| renewal.index.height().next())
+            // The new index is kept. At a damaged block it continues once a peer has supplied that block, and after an
+            // outage once TiKV answers.
+            Ok(false) | Err(StoreError::Damaged { .. } | StoreError::Unreachable(_)) => {
+                Some(renewal.as_ref().map_or(Height(1), |renewal| renewal.index.height().next()))
             }
             Ok(true) | Err(_) => {
                 *renewal = None;
@@ -420,9 +420,7 @@ impl Indexer {
     /// the index in use. Returns whether it has.
     fn add_blocks(&self, renewal: &mut Option<Renewal>) -> Result<bool, StoreError> {
         let directory = self.directory.renewal();
-        // The room is measured in the parent, because the new directory may not exist yet.
-        check_room(&directory.path.with_file_name(""), BUILD_RESERVE_BYTES)
-            .map_err(io_error("making", &directory.path))?;
+        directory.check_room_to_build()?;
         let renewal = match renewal {
             Some(renewal) => renewal,
             None => {

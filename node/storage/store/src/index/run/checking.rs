@@ -50,7 +50,7 @@ impl Run {
         if file.evicted_bytes() > 0 {
             return true;
         }
-        let open = |file| Summary::open(file, self.info, self.seed());
+        let open = |file| Summary::open(file, self.info, self.seed()).ok()?;
         let Some((_, summary)) = file.uncached(&self.summary_path()).ok().and_then(open) else {
             return false;
         };

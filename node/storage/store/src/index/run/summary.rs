@@ -130,16 +130,41 @@ impl Summary {
     }
 
     /// Reads the head. `None` if the file is damaged, or is that of another run.
-    pub(super) fn open(file: PagedFile, info: RunInfo, seed: u64) -> Option<(Vec<Section>, Self)> {
+    ///
+    /// # Errors
+    /// While only TiKV has the head, and does not answer.
+    pub(super) fn open(
+        file: PagedFile,
+        info: RunInfo,
+        seed: u64,
+    ) -> io::Result<Option<(Vec<Section>, Self)>> {
+        let mut outage = Ok(());
+        let read = |bytes: &mut [u8], at| match file.read(bytes, at, Wait::Allowed) {
+            Err(error) if is_unreachable(&error) => {
+                outage = Err(error);
+                None
+            }
+            result => result.ok(),
+        };
+        let opened = Self::read_head(&file, info, seed, read);
+        outage.map(|()| opened)
+    }
+
+    fn read_head(
+        file: &PagedFile,
+        info: RunInfo,
+        seed: u64,
+        mut read: impl FnMut(&mut [u8], u64) -> Option<()>,
+    ) -> Option<(Vec<Section>, Self)> {
         let mut end = [[0; 8]; 2];
         let end_at = file.length().ok()?.checked_sub(size_of_val(&end) as u64)?;
-        file.read(end.as_flattened_mut(), end_at, Wait::Allowed).ok()?;
+        read(end.as_flattened_mut(), end_at)?;
         let [length, hash] = end.map(u64::from_be_bytes);
         // A damaged length must not cause a large allocation: a head has less than a fence for each page.
         let length_max = PART_BYTES as u64 + info.pages * size_of::<Fence>() as u64;
         let head_at = end_at.checked_sub(length).filter(|_| length <= length_max)?;
         let mut head = vec![0; length as usize];
-        file.read(&mut head, head_at, Wait::Allowed).ok()?;
+        read(&mut head, head_at)?;
         let mut reader = Reader::new("head of a summary", head.strip_prefix(TAG)?);
         if xxh3_64_with_seed(&head, seed) != hash || reader.u64().ok()? != info.checksum {
             return None;
@@ -153,7 +178,7 @@ impl Summary {
             sections.push(section);
         }
         let families = FamilyParts::of_all(&sections, fences.into_iter());
-        Some((sections, Self::new(Some(file), seed, families)))
+        Some((sections, Self::new(Some(file.clone()), seed, families)))
     }
 
     /// The pages of a family that may have entries within bounds. `hash` is that of their only key, if they have one.

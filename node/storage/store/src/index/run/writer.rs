@@ -195,6 +195,8 @@ impl RunWriter {
             GuideWriter::Footer(footers) => Guide::Footer(footers.into()),
             GuideWriter::Summary(summary) => Guide::Summary(summary.finish().map_err(&failed)?),
         };
+        // An index that takes the place of another is opened without TiKV.
+        file.file.keep_from(file.length());
         let mut hasher = Xxh3::with_seed(salt);
         let mut append = |bytes: &[u8]| {
             hasher.update(bytes);

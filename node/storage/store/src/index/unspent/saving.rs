@@ -26,7 +26,7 @@ use cairn_ledger::{
 use super::{Lists, Reached, SECTION, following::RECENT_MAX, without_pairs};
 use crate::{
     StoreError,
-    files::{BUILD_RESERVE_BYTES, io_error, replace},
+    files::{io_error, replace},
     index::{
         Index,
         entry::{Entries, Entry},
@@ -174,8 +174,10 @@ impl Index {
     pub(in crate::index) fn save_lists(&self, unsaved: &UnsavedLists) -> Result<(), StoreError> {
         // Reads work without the lists, so a build leaves the rest of the disk to the blocks.
         let is_building = unsaved.reached.unscanned.is_some();
-        let reserve = if is_building { BUILD_RESERVE_BYTES } else { RESERVE_BYTES };
-        check_room(&self.directory.path, reserve)
+        if is_building {
+            self.directory.check_room_to_build()?;
+        }
+        check_room(&self.directory.path, RESERVE_BYTES)
             .map_err(io_error("writing", &self.directory.path))?;
         let entries = Box::new(unsaved.entries.iter().copied().map(Ok));
         let run = self.write_list_run(unsaved.salt, entries, &[], &|| true)?;

@@ -141,6 +141,34 @@ fn an_outage_fails_reads_of_evicted_pages_and_damages_nothing() {
 }
 
 #[test]
+fn the_rows_of_a_large_block_are_fetched_once() {
+    let (ledger, store) = Ledger::of(3);
+    ledger.clear_cache();
+    let before = store.pager.usage().fetched_pages;
+    assert_eq!(store.rows(Height(1)).unwrap().committed.len(), BLOCK_ASSETS);
+    let pages = store.pager.usage().fetched_pages - before;
+    assert!(pages * 512 < 150 * BLOCK_ASSETS as u64, "{pages} pages");
+}
+
+#[test]
+fn after_a_rollback_of_uploaded_pages_the_scrub_makes_resume_points_usable_again() {
+    let (ledger, store) = Ledger::of(0);
+    let file = ledger.numbered_file(&store);
+    let write = || {
+        let mut point = ResumePoint::default();
+        point.add_paged(&ledger.scratch.0.join("numbered"), &file, numbered().len() as u64);
+        store.write_resume_point(point).unwrap()
+    };
+    let before = ledger.keys.copy();
+    write();
+    ledger.keys.put_back(before);
+    store.scrub().unwrap();
+    let volume = Scratch::absent();
+    let keys = Arc::<MemoryKeys>::clone(&ledger.keys);
+    prepare(keys, &volume.0, &ledger.federation.genesis, &write()).unwrap();
+}
+
+#[test]
 fn a_lost_page_or_map_is_never_a_missing_row_and_the_index_is_rebuilt() {
     for loses_map in [false, true] {
         let (ledger, store) = Ledger::of(3);

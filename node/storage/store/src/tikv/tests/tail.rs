@@ -148,6 +148,31 @@ fn a_start_on_an_empty_tikv_keeps_the_blocks_that_only_the_tail_has() {
     assert_has(&store, &blocks);
 }
 
+#[test]
+fn a_start_takes_no_block_from_the_tail_whose_key_was_destroyed() {
+    let validator = Validator::among(4);
+    let store = validator.open();
+    let empty = validator.keys.copy();
+    validator.commit(&store, 3);
+    removal::erase_name(&store).unwrap();
+    drop(store);
+    validator.keys.put_back(empty);
+    assert_eq!(validator.open().tip().height, Height(0));
+}
+
+#[test]
+fn no_layout_is_stored_while_an_earlier_version_would_open_the_directory() {
+    for steps in 0..8 {
+        let validator = Validator::among(4);
+        validator.keys.fail_after(steps, false);
+        drop(open(&validator.keys, &validator.scratch.0, &validator.federation.genesis));
+        let has_layout = validator.keys.copy().contains_key(families::LAYOUT)
+            || has_layout(&validator.scratch.0).unwrap();
+        let label = fs::read_to_string(validator.scratch.0.join("store.json")).unwrap();
+        assert!(!has_layout || label.contains(r#""format":5"#), "after {steps} steps");
+    }
+}
+
 /// The bytes after the letter in the keys of blocks.
 fn stripes(keys: &MemoryKeys) -> BTreeSet<u8> {
     keys.copy().keys().filter(|key| key[0] == families::blocks::LETTER).map(|key| key[1]).collect()
