@@ -106,6 +106,10 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(100..=2_000_000))]
     #[arg(conflicts_with_all = ["seconds", "minutes", "against_defaults", "smoke", "full", "grow", "faults", "join", "peers", "links", "observers", "memory", "report", "erase", "prune", "shards", "restore"])]
     pub(crate) transactions: Option<u32>,
+    /// Starts no federation, and sends those transactions to the validators with these API addresses.
+    #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',', requires = "transactions")]
+    #[arg(conflicts_with_all = ["against", "large_ledger", "validators", "store", "order"])]
+    pub(crate) send: Vec<String>,
     /// No window is started after this many minutes [default: 2 with --smoke, 30 otherwise].
     #[arg(long)]
     minutes: Option<f64>,

@@ -44,6 +44,7 @@ mod progress;
 mod pruning;
 mod report;
 mod restoring;
+mod sending;
 mod shards;
 mod suite;
 mod usage;
@@ -95,6 +96,9 @@ fn start(flags: &Flags, plan: Plan) -> anyhow::Result<()> {
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let result = runtime.block_on(async {
         interrupt::watch(data.clone())?;
+        if !flags.send.is_empty() {
+            return sending::send(&plan, &flags.send, flags.transactions).await.map(|()| None);
+        }
         if let Some(count) = flags.observers {
             return observers::measure(flags, &plan, &data, count).await.map(|()| None);
         }
