@@ -168,9 +168,14 @@ impl Pager {
         }
     }
 
+    /// Whether the volume is a cache. Otherwise it keeps all files, and TiKV is meant to have none of them.
+    pub fn has_cache(&self) -> bool {
+        self.cache_bytes.is_some()
+    }
+
     /// Whether a file can be larger than the free space, because it is evicted while it is written.
     pub fn can_evict(&self) -> bool {
-        self.cache_bytes.is_some() && self.pages.is_reachable()
+        self.has_cache() && self.pages.is_reachable()
     }
 
     /// Evicts pages while the volume is nearly full. A writer calls it between its pieces, so that it does not outrun

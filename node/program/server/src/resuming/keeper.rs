@@ -156,7 +156,8 @@ impl Keeper {
     fn sealing_key(&self, node: &Node) -> Option<SealingKey> {
         let MemberKey::Local(key) = &node.member_key else { return None };
         let is_alone = self.current_mesh().is_some_and(|mesh| mesh.other_members().is_empty());
-        let has_points = node.store.pager().is_some() && !is_alone;
+        // The TiKV of an earlier release may have no room for the indexes, so its user has to set a cache first.
+        let has_points = node.store.pager().is_some_and(|pager| pager.has_cache()) && !is_alone;
         has_points.then(|| SealingKey::new(key, node.genesis.chain()))
     }
 

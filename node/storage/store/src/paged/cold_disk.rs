@@ -78,7 +78,8 @@ pub(crate) fn before_read(file: &File, bytes: usize, wait: Wait) -> io::Result<(
         let wanted = identity(file);
         disk.files.iter().any(|(identity, _)| *identity == wanted)
     };
-    let Some(disk) = disks.iter().find(has_file) else { return Ok(()) };
+    // Another thread may keep an earlier disk with the same file alive for a moment.
+    let Some(disk) = disks.iter().rfind(has_file) else { return Ok(()) };
     if wait == Wait::Never {
         return Err(io::ErrorKind::WouldBlock.into());
     }

@@ -158,7 +158,7 @@ fn an_evicted_index_answers_and_is_merged() {
         search.purge([], Duration::from_secs(1)) && node.maps().is_disjoint(&earlier)
     });
     let calls = node.tikv.lock().reads;
-    assert!(calls < evicted / 4096, "a merge has 42,000 terms, and reads ahead: {calls}");
+    assert!(calls < evicted / 16384, "a merge has 42,000 terms, and reads ahead: {calls}");
     node.evict();
     wait(&search, node.ledger.tip());
     node.assert_answers(&search);
@@ -244,6 +244,24 @@ fn lost_pages_and_lost_maps_are_damage() {
     let node = Node::evicted(&[500]);
     node.maps().iter().for_each(|map| fs::remove_file(node.directory().join(map)).unwrap());
     node.assert_rebuilt(&node.open());
+}
+
+#[test]
+fn each_read_is_compared_with_its_sums() {
+    let mut node = Node::embedded();
+    node.use_tikv(None);
+    node.add(300);
+    drop(node.search());
+    let name = node.files().into_iter().find(|name| name.ends_with(".fast")).unwrap();
+    let mut bytes = fs::read(node.directory().join(&name)).unwrap();
+    bytes[30_000] ^= 1;
+    fs::write(node.directory().join(&name), bytes).unwrap();
+    let state =
+        Arc::new(IndexState::new(&node.directory(), Access::new(None), Findings::ignored()));
+    let file =
+        super::super::paged::PagedFiles::new(None, &state).open(&node.directory().join(name));
+    let error = file.unwrap().read_bytes(29_990..30_010).unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::InvalidData);
 }
 
 #[test]

@@ -323,3 +323,29 @@ fn what_a_reader_keeps_goes_with_the_keys_and_hides_no_error() {
     store.prefetch(&places);
     assert!(matches!(store.transaction(places[5]), Err(StoreError::Unreachable(_))));
 }
+
+#[test]
+fn a_reader_keeps_a_bounded_size_which_only_its_own_needs_displace() {
+    let chain = SmallBlocks::new(0);
+    let store = chain.open();
+    let mut places = Vec::new();
+    for height in (1..=10).map(Height) {
+        let note = |index| format!("{height} {index} {}", "x".repeat(50_000));
+        let sign = |index| create(&key(1), &note(index), &[(&[key(1).public()], 1)]).bytes;
+        chain.federation.commit(&store, &Vec::from_iter((0..20).map(sign)));
+        places.extend((0..20).map(|index| Place { height, index }));
+    }
+    store.stop();
+    drop(store);
+    let store = chain.open();
+    store.blocks.destroy_keys_through(Height(0)).unwrap();
+    let is_kept = |at: usize| chain.calls(|| drop(store.transaction(places[at]).unwrap())) == 0;
+    let _scope = ReadScope::enter();
+    store.prefetch(&places);
+    assert!(is_kept(0) && is_kept(150) && !is_kept(199));
+    std::thread::scope(|threads| drop(threads.spawn(|| store.prefetch(&places[100..]))));
+    store.prefetch(&places[..1]);
+    assert!(is_kept(1));
+    store.prefetch(&places[150..]);
+    assert!(!is_kept(1) && is_kept(150) && is_kept(199));
+}
