@@ -41,6 +41,11 @@ fn catches_up(late: &mut Node, first: &Node) {
     late.start_and_serve();
     until("it is level", || (first.height()? <= late.height()?).then_some(()));
     println!("it was level {:.1} s after its start", watch.seconds());
+    until("TiKV has the blocks that it lacked", || {
+        let status = late.status()?;
+        let behind = status["tikv_behind_blocks"].as_u64().unwrap_or(0);
+        (status["height"].as_u64()? >= before + behind).then_some(())
+    });
     // Each block that was made meanwhile may have taken a write of its own.
     let writes = calls(late, "put_each");
     let made = first.height().unwrap() - before;
