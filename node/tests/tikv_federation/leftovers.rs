@@ -69,6 +69,10 @@ fn only_unused_keys_are_deleted_and_their_loss_names_a_restore() {
     assert!(!is_listed());
     assert_eq!(admin.scan(format!("{prefix}/").into()..format!("{prefix}0").into(), 1, false), []);
 
+    // A tail keeps its last blocks after their move, and would put this short chain back.
+    for node in &federation.nodes {
+        std::fs::remove_dir_all(node.data().join("tikv.tail")).unwrap();
+    }
     federation.nodes.iter_mut().for_each(Node::start);
     until("the status names the cause and the remedy", || {
         let status = federation.nodes[0].status()?;
