@@ -3,7 +3,7 @@
 //! The [`Keeper`] writes resume points, and deposits the [sealed](sealing) ticket of the last one in the memory of the
 //! peers. A start on an empty volume asks them for it, before the store opens.
 //!
-//! A lying peer can withhold its ticket, garble it, or send an older one. It cannot claim that an old process still
+//! A lying peer can withhold its ticket, garble it, or send an older one, which counts only beside an honest peer's. It cannot claim that an old process still
 //! runs, because that takes the process's signature.
 
 mod keeper;
@@ -46,11 +46,11 @@ const WAIT_FOR_ALL_PEERS: Duration = Duration::from_secs(15);
 enum Obstacle {
     #[error("no peer answers")]
     NoPeer,
-    #[error("some peers do not answer, and the others have no usable ticket")]
+    #[error("some peers do not answer, and too few others have a usable ticket")]
     SomePeers,
     #[error("another process runs as this validator")]
     OldProcess,
-    #[error("no peer has a usable ticket")]
+    #[error("too few peers have a usable ticket")]
     NoTicket,
 }
 
@@ -170,12 +170,23 @@ fn judge(answers: &[FetchedDeposit], sealing: &SealingKey) -> (Vec<Ticket>, Obst
     };
     let mut tickets: Vec<_> = answers.iter().filter_map(open).collect();
     tickets.sort_by_key(|ticket| Reverse(ticket.number));
-    let obstacle = match answers.iter().filter(|it| **it == FetchedDeposit::Unreachable).count() {
+    let silent = answers.iter().filter(|it| **it == FetchedDeposit::Unreachable).count();
+    if tickets.len() < holders_needed(answers.len(), answers.len() - silent) {
+        tickets.clear();
+    }
+    let obstacle = match silent {
         0 => Obstacle::NoTicket,
         silent if silent == answers.len() => Obstacle::NoPeer,
         _ => Obstacle::SomePeers,
     };
     (tickets, obstacle)
+}
+
+/// How many peers must have a ticket, so that one of them is honest. Honest peers drop the tickets from before a
+/// recovery, whose blocks may be abandoned.
+fn holders_needed(peers: usize, answering: usize) -> usize {
+    let least = if peers >= 3 { 2 } else { 1 };
+    least.max(answering / 3 + 1)
 }
 
 /// They may be those of validators that the genesis does not name.
@@ -198,4 +209,24 @@ fn unconnected_mesh(config: &Config, genesis: &Genesis, key: &SigningKey) -> std
         member_key: SharedCredential::from_member_key(key),
         incarnation: u64::from_be_bytes(clock::random()),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::ids::ChainId;
+
+    use super::*;
+
+    #[test]
+    fn the_ticket_of_one_peer_among_three_is_not_used() {
+        let sealing = SealingKey::new(&SigningKey::from_seed([1; 32]), ChainId([2; 32]));
+        // A ticket with the number 0, an empty volume, and one extent.
+        let ticket = [&b"cairn/ticket/1"[..], &[0; 12], &1_u64.to_be_bytes(), &[0; 40]].concat();
+        let found = || FetchedDeposit::Found(sealing.seal(ticket.clone()));
+        let usable = |answers: &[FetchedDeposit]| judge(answers, &sealing).0.len();
+        assert_eq!(usable(&[found(), FetchedDeposit::Missing, FetchedDeposit::Missing]), 0);
+        assert_eq!(usable(&[found(), FetchedDeposit::Unreachable, FetchedDeposit::Unreachable]), 0);
+        assert_eq!(usable(&[found(), found(), FetchedDeposit::Missing]), 2);
+        assert_eq!(usable(&[found()]), 1);
+    }
 }

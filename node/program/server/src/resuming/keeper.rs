@@ -104,7 +104,8 @@ impl Keeper {
 
     /// Returns when no peer that answers has a ticket from before this call; false if the process ends first. It blocks.
     pub(crate) fn replace_ticket(node: &Arc<Node>) -> bool {
-        if node.config.observer.is_some() || planted!(ErasureKeepsTicket) {
+        // What a node without TiKV has left with its peers is withdrawn in the background.
+        if node.tikv.is_none() || node.config.observer.is_some() || planted!(ErasureKeepsTicket) {
             return true;
         }
         let (done, is_done) = mpsc::channel();
@@ -130,7 +131,7 @@ impl Keeper {
             false
         });
         let started = Stopwatch::start();
-        while node.tikv.is_some() && self.expects_peers() && started.elapsed() < CONNECT_WITHIN {
+        while self.expects_peers() && started.elapsed() < CONNECT_WITHIN {
             sleep(Duration::from_millis(50)).await;
         }
         if !self.deposit_with_all(node).await {

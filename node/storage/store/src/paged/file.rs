@@ -324,8 +324,8 @@ impl Paging {
 
     /// Uploads the pages before `end`. Returns the map with them, which the caller saves.
     fn upload_step(&self, owns_last_extent: &mut bool, end: u64) -> io::Result<PageMap> {
-        if !*owns_last_extent && !(planted!(ExtentOfOtherProcess) && self.map.read().uploaded() > 0)
-        {
+        let takes_foreign_extent = planted!(ExtentOfOtherProcess) && self.map.read().uploaded() > 0;
+        if !*owns_last_extent && !takes_foreign_extent {
             // From now on the search for garbage sees the extent.
             self.map.write().extents.push(Extent::empty());
             *owns_last_extent = true;

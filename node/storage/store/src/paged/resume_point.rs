@@ -246,7 +246,10 @@ impl Upload<'_> {
         let name = name.expect("a file of a resume point is in the data directory").to_owned();
         let copied = |(extents, rest)| Entry { name, is_fetched_at_once: true, extents, rest };
         match source {
-            Source::Bytes(bytes) => Ok(copied((Vec::new(), bytes.clone()))),
+            Source::Bytes(bytes) => {
+                let read = |at, count| Ok(bytes[at as usize..][..count as usize].to_vec());
+                self.upload_changed(read, bytes.len() as u64).map(copied)
+            }
             Source::Copy { file, bytes } => self.copy(file, *bytes).map(copied),
             Source::Unopened => {
                 let file = File::open(path)?;
@@ -269,6 +272,15 @@ impl Upload<'_> {
             let mut bytes = vec![0; bytes as usize];
             file.read_exact_at(&mut bytes, at).map(|()| bytes)
         };
+        self.upload_changed(read, length)
+    }
+
+    /// Does [`Self::copy`]. `read` gets an offset and a number of bytes.
+    fn upload_changed(
+        &mut self,
+        read: impl Fn(u64, u64) -> io::Result<Vec<u8>>,
+        length: u64,
+    ) -> io::Result<(Vec<Extent>, Vec<u8>)> {
         let paged = length - length % PAGE_BYTES;
         let mut extents = Vec::new();
         for at in (0..paged).step_by(CHUNK_BYTES as usize) {

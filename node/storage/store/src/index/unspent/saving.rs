@@ -153,8 +153,10 @@ impl Index {
 
     /// What [`Self::save_lists`] should write after the next flush of the index, if anything.
     pub(in crate::index) fn unsaved_lists(&self) -> Option<UnsavedLists> {
-        let is_due =
-            self.lists_need_saving() || self.unspent.lists.read().changes >= SAVED_CHANGES_MIN;
+        // A start that repeats the changes may have to fetch their rows from TiKV.
+        let is_paged = self.directory.pager.as_ref().is_some_and(|pager| pager.has_cache());
+        let changes_min = if is_paged { 1 } else { SAVED_CHANGES_MIN };
+        let is_due = self.lists_need_saving() || self.unspent.lists.read().changes >= changes_min;
         is_due.then(|| self.copy_lists())
     }
 
