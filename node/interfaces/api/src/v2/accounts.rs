@@ -345,8 +345,7 @@ async fn get_escrows(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, A
     let Listed { items: escrows, next } =
         api.read_accounts(as_of, move |accounts| accounts.escrows(&party, from, limit)).await?;
     let completing = api.read_blocking(move |query| {
-        let _scope =
-            query.rehearse(&escrows, |it| entries::complete_escrow(query, **it, as_of));
+        let _scope = query.rehearse(&escrows, |it| entries::complete_escrow(query, **it, as_of));
         let mut items = Vec::with_capacity(escrows.len());
         for escrow in escrows {
             items.push(entries::complete_escrow(query, escrow, as_of)?);
