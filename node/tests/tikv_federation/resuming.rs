@@ -22,7 +22,7 @@ use super::{
 };
 
 const RESUMES: &str = "resumes from its data in TiKV";
-const NO_TICKET: &str = "too few peers have a usable ticket";
+const NO_TICKET: &str = "too few peers keep the keys of its earlier volume";
 
 /// Four validators with small caches, and a class whose assets one key can erase.
 struct Shop {

@@ -204,7 +204,7 @@ cairn_metrics::metrics! {
     tikv_tail_bytes: Gauge = gauge("cairn_tikv_tail_bytes", "bytes");
     /// Age of the tail's oldest block.
     tikv_tail_age: Gauge = gauge("cairn_tikv_tail_age_seconds", "seconds");
-    /// Size of the cache on the volume; 0 if nothing is evicted.
+    /// Limit of the cache on the volume; 0 if the volume keeps all indexes.
     tikv_cache_bytes: Gauge = gauge("cairn_tikv_cache_bytes", "bytes");
     /// Bytes of the indexes that only TiKV has.
     tikv_evicted_bytes: Gauge = gauge("cairn_tikv_evicted_bytes", "bytes");

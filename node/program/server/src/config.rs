@@ -40,7 +40,7 @@ pub enum OrderKind {
     Raft,
     /// In the memory of this process, for a chain of one validator.
     Memory,
-    /// In a TiKV cluster, for ledgers that are too large for one machine.
+    /// In a TiKV cluster, for validators that come and go often.
     Tikv,
     /// No log: the proposer of each block orders the batches. For members that are far apart.
     Direct,

@@ -46,11 +46,11 @@ const WAIT_FOR_ALL_PEERS: Duration = Duration::from_secs(15);
 enum Obstacle {
     #[error("no peer answers")]
     NoPeer,
-    #[error("some peers do not answer, and too few others have a usable ticket")]
+    #[error("some peers do not answer, and too few others keep the keys of its earlier volume")]
     SomePeers,
     #[error("another process runs as this validator")]
     OldProcess,
-    #[error("too few peers have a usable ticket")]
+    #[error("too few peers keep the keys of its earlier volume")]
     NoTicket,
 }
 
