@@ -8,7 +8,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("check",     &["condition", "crd", "manifest", "names", "observe", "power", "quantity"]),
     ("plan",      &["check", "condition", "crd", "health", "manifest", "names", "objects", "observe", "power", "votes"]),
     ("report",    &["apply", "check", "components", "condition", "crd", "health", "manifest", "names", "observe", "plan", "power", "votes"]),
-    ("objects",   &["check", "crd", "manifest", "names", "power"]),
+    ("objects",   &["check", "crd", "manifest", "names", "power", "quantity"]),
     ("manifest",  &["names", "quantity"]),
     ("health",    &["condition", "names", "observe"]),
     ("votes",     &["health", "observe"]),

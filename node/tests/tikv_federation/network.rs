@@ -7,6 +7,7 @@
 //! and `ip`; without them, the test prints SKIPPED.
 
 use std::{
+    fs,
     process::{Command, Stdio},
     time::Duration,
 };
@@ -112,12 +113,12 @@ fn start_as_another(node: &mut Node) {
     node.serves();
 }
 
-/// The numbers of open files and threads of a process, to detect leaks.
-fn open_files_and_threads(node: &Node) -> (usize, usize) {
-    let count = |what: &str| {
-        std::fs::read_dir(format!("/proc/{}/{what}", node.process())).map_or(0, Iterator::count)
-    };
-    (count("fd"), count("task"))
+/// The numbers of sockets and threads of a process, to detect leaks. Its open files grow with its indexes.
+fn sockets_and_threads(node: &Node) -> (usize, usize) {
+    let list = |what: &str| fs::read_dir(format!("/proc/{}/{what}", node.process())).unwrap();
+    let opened = list("fd").filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
+    let sockets = opened.filter(|target| target.to_string_lossy().starts_with("socket:"));
+    (sockets.count(), list("task").count())
 }
 
 #[test]
@@ -130,7 +131,7 @@ fn inside() {
     let load = Load::start(&federation.ports(), 4);
     further(&load, 30);
     let victim = &federation.nodes[VICTIM];
-    let before = open_files_and_threads(victim);
+    let before = sockets_and_threads(victim);
     for cut in [Cut::Silent, Cut::Refused] {
         // The leading store, which every request needs.
         let store = leading_store(servers);
@@ -157,10 +158,10 @@ fn inside() {
     let acknowledged = load.stop();
     federation.agrees_on(&acknowledged);
     federation.nothing_alarming();
-    let (files, threads) = before;
+    let (sockets, threads) = before;
     let after = until("it holds no more than before", || {
-        let after = open_files_and_threads(victim);
-        (after.0 <= files + 16 && after.1 <= threads + 16).then_some(after)
+        let after = sockets_and_threads(victim);
+        (after.0 <= sockets + 16 && after.1 <= threads + 16).then_some(after)
     });
-    eprintln!("open files and threads: {before:?} before, {after:?} after");
+    eprintln!("sockets and threads: {before:?} before, {after:?} after");
 }

@@ -39,8 +39,10 @@ fn validators_change_stores_join_are_repaired_and_recover() {
     // Its three peers are on TiKV.
     joins(&mut federation.nodes[2]);
     federation.nodes[2].votes_again();
-    // One store of each kind is left, and each chunk needs both.
-    federation.nodes[0].kill();
+    // One store of each kind is left, and each chunk needs both. Too few then keep what would let the fourth resume.
+    federation.nodes[3].kill();
+    federation.nodes[..2].iter_mut().for_each(Node::kill);
+    federation.nodes[1].start_and_serve();
     joins(&mut federation.nodes[3]);
     is_repaired_by_the_doctor(&mut federation.nodes[0], &admin);
     federation.nodes[3].votes_again();

@@ -66,7 +66,8 @@ fn a_ledger_in_many_regions_is_written_read_and_scrubbed() {
 
     let node = &mut federation.nodes[0];
     node.kill();
-    let foreign = piece(u64::MAX - 1, 0);
+    // This height has the first stripe, as the boundaries do.
+    let foreign = piece(1 << 40, 0);
     admin.put(foreign.clone(), "junk");
     fs::write(node.data().join("tikv.damaged"), "").unwrap();
     node.start_and_serve();

@@ -91,14 +91,16 @@ fn numbered() -> Vec<u8> {
     (0..100).flat_map(|number| [number; 512]).collect()
 }
 
-/// The space that the rows and the runs take, and their length.
+/// The space that the rows and the runs take, and their length. The number of runs depends on the moment of the stop,
+/// so the two blocks that each has at its end do not count.
 fn space_of_index(directory: &Path) -> (u64, u64) {
     let is_evictable = |path: &&std::path::PathBuf| {
         path.ends_with("rows") || path.extension().is_some_and(|it| it == "run")
     };
     let files = files_below(&directory.join("rows"));
     let sizes = files.iter().filter(is_evictable).map(|path| fs::metadata(path).unwrap());
-    sizes.fold((0, 0), |(taken, length), it| (taken + it.blocks() * 512, length + it.len()))
+    let taken = |file: &fs::Metadata| (file.blocks() * 512).saturating_sub(2 * file.blksize());
+    sizes.fold((0, 0), |(sum, length), file| (sum + taken(&file), length + file.len()))
 }
 
 #[test]
