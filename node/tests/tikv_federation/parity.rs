@@ -37,10 +37,11 @@ fn validators_change_stores_join_are_repaired_and_recover() {
     let mut acknowledged = load.stop();
 
     // Its three peers are on TiKV.
+    loses_volume(&mut federation.nodes[2]);
     joins(&mut federation.nodes[2]);
     federation.nodes[2].votes_again();
     // One store of each kind is left, and each chunk needs both. Too few then keep what would let the fourth resume.
-    federation.nodes[3].kill();
+    loses_volume(&mut federation.nodes[3]);
     federation.nodes[..2].iter_mut().for_each(Node::kill);
     federation.nodes[1].start_and_serve();
     joins(&mut federation.nodes[3]);
@@ -92,7 +93,6 @@ fn needs_tikv_to_leave_it(node: &mut Node, backend: &Backend) {
 }
 
 fn joins(node: &mut Node) {
-    loses_volume(node);
     node.start_and_serve();
     until("it has the history", || {
         node.logged().contains("the history before the snapshot is complete").then_some(())
