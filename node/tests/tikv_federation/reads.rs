@@ -76,6 +76,7 @@ fn a_page_of_old_rows_takes_a_few_calls() {
     get(&format!("/api/v2/outputs?limit=100&public_key={key}"), DEEP_CALLS_MAX, 100);
     get(&format!("/api/v2/outputs?limit=100&public_key={key}&spent=false"), DEEP_CALLS_MAX, 100);
     get(&format!("/api/v1/outputs?public_key={key}&spent=false"), DEEP_CALLS_MAX, 400);
+    get(&format!("/api/v1/assets?limit=5&search={}", "x".repeat(400)), DEEP_CALLS_MAX, 5);
     get(&format!("/api/v2/assets/{}/history", ids[0]), DEEP_CALLS_MAX, 2);
     measure(node, "a lookup of 200 ids", DEEP_CALLS_MAX, || {
         let body = json!({ "ids": ids[..200] }).to_string();

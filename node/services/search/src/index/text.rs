@@ -5,7 +5,7 @@ use cairn_ledger::{
     ids::{Height, TransactionId},
 };
 use cairn_query::At;
-use cairn_store::{Located, StoreError};
+use cairn_store::{Located, StoreError, paged::rehearse};
 use tantivy::{
     Term,
     collector::TopDocs,
@@ -27,6 +27,8 @@ const SCORED_MAX: usize = 1000;
 /// Maximum number of transactions that are read in any case. A search with phrases reads so many, because the index
 /// has no phrases.
 const READ_MAX: usize = 10_000;
+/// So many transactions share their calls to TiKV. A rehearsal has room for them even if they are large.
+const READ_TOGETHER: usize = 256;
 /// Maximum number of transaction ids in a search text that are looked up.
 const IDS_MAX: usize = 64;
 
@@ -47,11 +49,15 @@ impl Index {
         // `Ranking` takes each transaction once, and in the order of the chain.
         places.sort_unstable_by_key(|place| pack_place(*place));
         places.dedup();
-        let mut ranking = Ranking::new(&*self.store, collection, &query, height);
-        for place in places {
-            if let Some(bytes) = self.store.transaction(place)? {
-                ranking.add(place, &bytes)?;
-            }
+        let new_ranking = || Ranking::new(&*self.store, collection, &query, height);
+        let score = |ranking: &mut Ranking<'_>, place: Place| match self.store.transaction(place)? {
+            Some(bytes) => ranking.add(place, &bytes),
+            None => Ok(()),
+        };
+        let mut ranking = new_ranking();
+        for chunk in places.chunks(READ_TOGETHER) {
+            let _scope = rehearse(&*self.store, chunk, |place| score(&mut new_ranking(), **place));
+            chunk.iter().try_for_each(|place| score(&mut ranking, *place))?;
         }
         Ok(At { height, found: Matches::first(most, ranking.into_best_first(), is_complete) })
     }
