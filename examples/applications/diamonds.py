@@ -84,9 +84,9 @@ assert client.verify_file(report, trust, asset=stone, signer=laboratory.public)
 
 print("6. While the stone is reported as stolen, the buyer sees it, and no sale works")
 client.declare_class({"name": "usd", "decimals": 2}, bank)
-savings = {buyer.public: client.to_shares("usd", Decimal(20_000))}
+savings = {buyer.public: Decimal(20_000)}
 usd = client.create(Create({"name": "US dollar"}, class_="usd", to=savings), bank).asset
-price, soon = client.to_shares(usd, "8999.50"), datetime.now(UTC) + timedelta(hours=1)
+price, soon = Decimal("8999.50"), datetime.now(UTC) + timedelta(hours=1)
 sale = Swap(give={stone: 1}, get={usd: price})
 purchase = Swap(give={usd: price}, get={stone: 1})
 offer = client.offer(sale, cutter, to=buyer.public, until=soon)

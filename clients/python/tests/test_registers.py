@@ -240,8 +240,39 @@ def test_amounts_are_never_rounded(client: Client) -> None:
     for number in (1.5, 1):
         with pytest.raises(TypeError):
             client.to_shares("eur", number)
-    with pytest.raises(ValueError, match="to_shares"):
-        client.create(Create(class_="eur", to={alice.public: Decimal(1)}), alice)
+    for create in (
+        Create(class_="eur", to={bob.public: Decimal("0.001")}),
+        Create(to={bob.public: Decimal("1.5")}),
+    ):
+        with pytest.raises(ValueError, match="never rounded"):
+            client.create(create, alice)
+    with pytest.raises(ValueError, match="Decimal"):
+        client.create(Create(class_="eur", to={alice.public: 1.0}), alice)
+
+
+def test_a_decimal_is_in_the_unit_of_its_class_and_an_int_counts_shares(client: Client) -> None:
+    money = client.create(Create(class_="eur", to={alice.public: Decimal(100)}), alice).asset
+    plain = client.create(Create(to={bob.public: Decimal("7.0")}), bob).asset
+
+    def balances() -> list[int]:
+        return [client.balance(it.public, money) for it in (alice, bob)]
+
+    payment = Transfer(money, to={bob.public: Decimal("1.5")}, retire=Decimal(1), idempotency_key=money)
+    paid = client.transfer(payment, alice)
+    assert client.transfer(replace(payment, to={bob.public: 150}, retire=100), alice).id == paid.id
+    assert balances() == [9750, 150]
+    held = client.transfer(Transfer(money, escrow=Escrow(bob.public, Decimal(5), LATER)), alice)
+    client.claim(held.id, bob, amount=Decimal("0.5"))
+    client.withdraw(money, judge, from_=bob.public, amount=Decimal(1), reason="r")
+    assert balances() == [9700, 100]
+    swap = Swap(give={money: Decimal(20)}, get={plain: Decimal(3)})
+    offer = client.offer(swap, alice, to=bob.public, until=LATER)
+    with pytest.raises(PaymentError, match="another swap"):
+        client.accept(offer, Swap(give={plain: 3}, get={money: 20}), bob)
+    client.accept(offer, Swap(give=swap.get, get=swap.give), bob)
+    [_, part] = client.split(Transfer(money, retire=Decimal(2)), [Create(to={bob.public: Decimal(2)})], alice)
+    assert balances() == [7500, 2100]
+    assert (client.balance(alice.public, plain), client.balance(bob.public, part.asset)) == (3, 200)
 
 
 def test_one_validator_falsifies_neither_a_scale_nor_a_record_nor_a_freeze(
@@ -689,16 +720,18 @@ def test_a_schema_loses_only_keywords_that_check_nothing(given: Json, wanted: Js
 
 def test_the_authority_reaches_every_shard(shards: Shards, client: Client) -> None:
     money, second = euros(client, 100), shards.names[1]
-    shards.move(Move(money, to_ledger=second, to=alice.public, amount=shards.to_shares(money, "0.4")), alice)
+    shards.move(Move(money, to_ledger=second, to=alice.public, amount=Decimal("0.4")), alice)
     assert [it.shard for it in shards.freeze(money, judge, reason="r")] == shards.names
     assert [it.value["frozen"] for it in shards.freezes(money)] == [True, True]
     assert shards.standing(money).value["frozen_by"] and not shards.freeze(money, judge, reason="r")
     with pytest.raises(ShardError, match="no single shard"):
         shards.withdraw(money, judge, from_=alice.public, amount=70, reason="r")
-    shards.withdraw(money, judge, from_=alice.public, amount=50, reason="r")
+    shards.withdraw(money, judge, from_=alice.public, amount=Decimal("0.5"), reason="r")
     assert len(shards.reassign(money, judge, from_=alice.public, to=bob.public, reason="r")) == 2
     assert shards.to_decimal(money, shards.balance(bob.public, money).total) == Decimal("0.50")
     assert len(shards.unfreeze(money, judge, reason="r")) == 2
+    shards.transfer(Transfer(money, to={alice.public: Decimal("0.45")}), bob)
+    assert shards.balance(alice.public, money).total == 45
 
 
 def test_a_record_is_updated_on_its_shard(shards: Shards, client: Client) -> None:

@@ -7,6 +7,7 @@ from typing import NotRequired, TypedDict, Unpack
 
 from . import cautions
 from .addresses import public_key
+from .amounts import in_shares
 from .canonical import Json, checked_id
 from .conditions import Condition, all_of, checked_condition, keys_of
 from .creation import sign_and_send
@@ -23,7 +24,7 @@ from .sending import Sent
 from .session import Session
 from .standing import standing
 from .terms import key_of
-from .transaction import TERMS, OutputReference, Prepared, Share, Unspent, checked_amount
+from .transaction import TERMS, Amount, OutputReference, Prepared, Share, Unspent, checked_amount
 from .wallet import Wallet, change, covering, total
 
 # The most signatures in one act. With more, it might not fit a transaction.
@@ -35,7 +36,7 @@ class Taking(TypedDict):
 
     from_: str
     reason: str
-    amount: NotRequired[int]
+    amount: NotRequired[Amount]
     spend: NotRequired[OutputReference]
     idempotency_key: NotRequired[str | None]
 
@@ -66,28 +67,32 @@ def reassign(
     session: Session, asset: str, key: Signer, *more: Signer, to: Condition, **taking: Unpack[Taking]
 ) -> Flow[list[Sent]]:
     """Give shares to another owner. Many outputs take several transactions, unless there is an `amount`."""
-    return perform(session, act_of(asset, new_owner(to), taking), [key, *more])
+    act = yield from act_of(session, asset, new_owner(to), taking)
+    return (yield from perform(session, act, [key, *more]))
 
 
 def withdraw(
     session: Session, asset: str, key: Signer, *more: Signer, **taking: Unpack[Taking]
 ) -> Flow[list[Sent]]:
     """Retire shares in the same way. It deletes a record."""
-    return perform(session, act_of(asset, None, taking), [key, *more])
+    act = yield from act_of(session, asset, None, taking)
+    return (yield from perform(session, act, [key, *more]))
 
 
 def prepare_reassignment(
     session: Session, asset: str, signer: str, *more: str, to: Condition, **taking: Unpack[Taking]
 ) -> Flow[Prepared]:
     """The first transaction of `reassign`, for keys that sign apart."""
-    return _prepare(session, act_of(asset, new_owner(to), taking), [signer, *more])
+    act = yield from act_of(session, asset, new_owner(to), taking)
+    return (yield from _prepare(session, act, [signer, *more]))
 
 
 def prepare_withdrawal(
     session: Session, asset: str, signer: str, *more: str, **taking: Unpack[Taking]
 ) -> Flow[Prepared]:
     """The first transaction of `withdraw`, for keys that sign apart."""
-    return _prepare(session, act_of(asset, None, taking), [signer, *more])
+    act = yield from act_of(session, asset, None, taking)
+    return (yield from _prepare(session, act, [signer, *more]))
 
 
 def new_owner(to: Condition) -> Condition:
@@ -96,15 +101,16 @@ def new_owner(to: Condition) -> Condition:
     return checked_condition(to)
 
 
-def act_of(asset: str, to: Condition | None, taking: Taking) -> Act:
+def act_of(session: Session, asset: str, to: Condition | None, taking: Taking) -> Flow[Act]:
+    fields: Json = {**taking}
     # A value that is missing by mistake must not take everything.
     if "amount" in taking:
-        checked_amount(taking["amount"])
+        fields["amount"] = checked_amount((yield from in_shares(session, asset, taking["amount"])))
     if "spend" in taking and not taking["spend"]:
         raise ValueError("`spend` is empty, which would take all outputs: leave it out, or skip the call")
     if "from_" in taking:
-        taking = {**taking, "from_": public_key(taking["from_"])}
-    act = Act(checked_id(asset), to, **taking)
+        fields["from_"] = public_key(taking["from_"])
+    act = Act(checked_id(asset), to, **fields)
     if act.takes_all and act.idempotency_key is not None:
         raise ValueError(
             "an idempotency key needs `amount` or `spend`: taking all can be repeated without one"

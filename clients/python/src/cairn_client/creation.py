@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from . import cautions, reads
 from .addresses import public_key
+from .amounts import with_recipients_in_shares
 from .canonical import Json, copied_object, is_id
 from .claims import claims_of
 from .conditions import all_of
@@ -65,9 +66,10 @@ def template(
     data = copied_object("data", asset.data)
     if asset.to in ({}, []):
         raise ValueError("`to` is empty: leave it out to give the asset to its issuer")
+    class_ = yield from _class_of(session, asset)
+    asset = yield from with_recipients_in_shares(session, asset.issue or asset.class_, asset)
     shares = recipients(asset) or [Share(issuer, 1)]
     terms: Json = {"issue": asset.issue, "parents": list(asset.parents)}
-    class_ = yield from _class_of(session, asset)
     if class_:
         terms["class"] = {"name": class_["name"], "version": class_["version"]}
         if asset.issue is None:

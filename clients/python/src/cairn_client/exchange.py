@@ -5,9 +5,11 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from decimal import Decimal
 from itertools import chain, repeat
 
 from . import models
+from .amounts import in_shares
 from .canonical import Json, canonical
 from .conditions import Condition, condition_of, keys_of
 from .effects import Flow, call
@@ -20,7 +22,7 @@ from .sending import Sent, send_group
 from .session import Session, check_future
 from .standing import standing
 from .terms import Deadline, unix_ms
-from .transaction import OutputReference, Prepared, Unspent, checked_amount
+from .transaction import Amount, OutputReference, Prepared, Unspent, checked_amount
 from .wallet import Wallet, total, unproven
 
 
@@ -28,8 +30,8 @@ from .wallet import Wallet, total, unproven
 class Swap:
     """The own side of an exchange: amounts, and the metadata of an offer with its readers, by asset."""
 
-    give: Mapping[str, int]
-    get: Mapping[str, int]
+    give: Mapping[str, Amount]
+    get: Mapping[str, Amount]
     metadata: Mapping[str, Json] = field(default_factory=dict)
     seal: Mapping[str, Seal] = field(default_factory=dict)
 
@@ -41,9 +43,10 @@ class Swap:
         if self.metadata.keys() - {*self.give, *self.get}:
             raise ValueError("`metadata` of a swap is by the id of one of its assets")
         for amount in (*self.give.values(), *self.get.values()):
-            checked_amount(amount)
+            if not isinstance(amount, Decimal):
+                checked_amount(amount)
 
-    def leg(self, asset: str, to: str, amount: int) -> Transfer:
+    def leg(self, asset: str, to: str, amount: Amount) -> Transfer:
         """The transfer of one of its assets."""
         return Transfer(
             asset, to={to: amount}, metadata=self.metadata.get(asset), seal=self.seal.get(asset, {})
@@ -181,7 +184,10 @@ def _sign_swap(session: Session, group: Group, swap: Swap, key: Signer) -> Flow[
     parties = yield from _changes(session, group)
     if len(parties) != 2 or not all(isinstance(it, str) for it in parties):
         raise PaymentError("no swap: it is not between two keys")
-    found = parties.get(key.public, {})
-    if found != {**swap.get, **{asset: -it for asset, it in swap.give.items()}}:
+    found, wanted = parties.get(key.public, {}), {}
+    for sign, amounts in ((1, swap.get), (-1, swap.give)):
+        for asset, amount in amounts.items():
+            wanted[asset] = sign * checked_amount((yield from in_shares(session, asset, amount)))
+    if found != wanted:
         raise PaymentError(f"another swap: it changes the balances of {key.public} by {found}")
     return (yield from call(group.sign, key))

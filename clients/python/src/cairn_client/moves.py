@@ -5,9 +5,11 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass, field, replace
+from decimal import Decimal
 from typing import Any
 
 from . import base58, links, reads
+from .amounts import in_shares
 from .canonical import Json, checked_id
 from .conditions import Condition, all_of, checked_condition
 from .effects import Flow, Sleep
@@ -20,7 +22,7 @@ from .seal_paths import Seal
 from .sending import Sent
 from .session import Session
 from .terms import Deadline, unix_ms
-from .transaction import checked_amount
+from .transaction import Amount, checked_amount
 from .wallet import Wallet
 
 # It outlasts a restart of the other ledger, and a clock that is minutes behind.
@@ -43,7 +45,7 @@ class Move:
     _: KW_ONLY
     to_ledger: str
     to: Condition
-    amount: int | None
+    amount: Amount | None
     idempotency_key: str | None = None
     metadata: Mapping[str, Any] | None = None
     seal: Seal = field(default_factory=dict)
@@ -53,7 +55,7 @@ class Move:
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "to", checked_condition(self.to))
-        if self.amount is not None:
+        if not isinstance(self.amount, Decimal | None):
             checked_amount(self.amount)
 
 
@@ -78,7 +80,7 @@ def move(session: Session, move: Move, owner: Signer, *more: Signer) -> Flow[Mov
 
 def lock(session: Session, move: Move, owner: Signer, *more: Signer) -> Flow[Moved]:
     """Lock the shares of a move, and do not wait for their arrival. A refund goes to all keys together."""
-    move = keyed(move)
+    move = keyed((yield from move_in_shares(session, move.asset, move)))
     yield from session.chain_for_terms()
     with answer_of(session.url):
         # One validator alone could send the shares to another linked ledger.
@@ -90,7 +92,7 @@ def lock(session: Session, move: Move, owner: Signer, *more: Signer) -> Flow[Mov
     sent = yield from _send_lock(session, move, (chain, link.get("cap") is not None), [owner, *more])
     try:
         with answer_of(session.url):
-            amount = move.amount or (yield from reads.transaction(session, sent.id)).outputs[0].amount
+            amount = shares_in(move) or (yield from reads.transaction(session, sent.id)).outputs[0].amount
             report = yield from links.move_report(session, sent.id)
             moved = Moved(report["id"], sent, amount, session.shard, name, move.idempotency_key)
     except CairnError as error:
@@ -129,6 +131,18 @@ def await_move(session: Session, moved: Moved, timeout: float = 60) -> Flow[None
             raise _under_way(moved.lock, moved.idempotency_key, why)
         session.fail_over(session.url)
         yield Sleep(0.05)
+
+
+def move_in_shares(session: Session, asset: str, move: Move) -> Flow[Move]:
+    """`asset` is the id that this ledger has for its asset."""
+    if move.amount is None:
+        return move
+    return replace(move, amount=(yield from in_shares(session, asset, move.amount)))
+
+
+def shares_in(move: Move) -> int | None:
+    """The amount of a move that `move_in_shares` has converted."""
+    return None if move.amount is None else checked_amount(move.amount)
 
 
 def keyed(move: Move) -> Move:
@@ -201,7 +215,7 @@ def _term(session: Session, move: Move, chain: str, keys: Sequence[Signer]) -> F
 
 def _next_tally(session: Session, move: Move, owners: list[str]) -> Flow[Json]:
     yield from session.current_height()
-    amount = move.amount or (yield from Wallet(session, move.asset, owners).spendable())
+    amount = shares_in(move) or (yield from Wallet(session, move.asset, owners).spendable())
     link = yield from links.link(session, move.to_ledger, move.asset)
     with answer_of(session.url):
         last = (link["tallies"] or {})["out"][0]

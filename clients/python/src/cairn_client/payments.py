@@ -10,6 +10,7 @@ from typing import Any
 
 from . import reads
 from .addresses import public_key
+from .amounts import in_shares, with_recipients_in_shares
 from .blank import with_least_metadata
 from .canonical import Json, canonical, checked_id
 from .chains import CHOICES_MAX, CONFLICT_PAUSE_MAX_S, Order, Payer, too_many_conflicts
@@ -24,7 +25,7 @@ from .seal_paths import Seal
 from .sending import Sent, Submission, sign
 from .session import Session, check_future
 from .terms import Deadline, Draft, key_of, metadata_of, own_metadata, recipients, unix_ms
-from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent, checked_amount
+from .transaction import TERMS, Amount, OutputReference, Parsed, Prepared, Share, Unspent, checked_amount
 from .wallet import OWNER_BYTES, ROOM_BYTES, Wallet, change, total
 
 
@@ -33,7 +34,7 @@ class Escrow:
     """The receiver can claim the amount before `until`, and the payer from then on."""
 
     receiver: str
-    amount: int
+    amount: Amount
     until: Deadline
 
 
@@ -57,7 +58,7 @@ class Transfer(Draft):
     asset: str
     _: KW_ONLY
     everything_to: Condition | None = None
-    retire: int = 0
+    retire: Amount = 0
     escrow: Escrow | None = None
     spend: Sequence[OutputReference] = _ANY_OUTPUTS
     merge_metadata: Mapping[str, Any] | None = None
@@ -124,11 +125,11 @@ def claim(
     receiver: Signer,
     metadata: Json | None = None,
     *,
-    amount: int | None = None,
+    amount: Amount | None = None,
 ) -> Flow[Sent]:
     """Take the shares that a transaction has put in escrow for this key. Beyond `amount`, they go back."""
-    kept = None if amount is None else checked_amount(amount)
     held = yield from _escrows_of(session, escrow, receiver.public, "receiver")
+    kept = None if amount is None else checked_amount((yield from in_shares(session, held[0].asset, amount)))
     return (yield from _release(session, held, kept, receiver, metadata))
 
 
@@ -270,6 +271,7 @@ def payment_of(
     reverses: str | None = None,
 ) -> Flow[_Payment]:
     own_metadata(transfer.merge_metadata)
+    transfer = yield from transfer_in_shares(session, transfer.asset, transfer)
     # Named outputs identify a payment by themselves.
     if is_keyed and not transfer.spend:
         transfer = with_key(transfer)
@@ -290,6 +292,14 @@ def payment_of(
     wallet = Wallet(session, transfer.asset, keys, ROOM_BYTES - taken - protection.added_bytes())
     ledger_ms = (yield from session.ledger_time_ms()) if transfer.escrow else 0
     return _Payment(transfer, wallet, shares, protection.content["metadata"], protection, ledger_ms)
+
+
+def transfer_in_shares(session: Session, asset: str, transfer: Transfer) -> Flow[Transfer]:
+    """`asset` is the id that this ledger has for its asset."""
+    transfer = yield from with_recipients_in_shares(session, asset, transfer)
+    if escrow := transfer.escrow:
+        escrow = replace(escrow, amount=(yield from in_shares(session, asset, escrow.amount)))
+    return replace(transfer, retire=(yield from in_shares(session, asset, transfer.retire)), escrow=escrow)
 
 
 def shares_of(transfer: Transfer, payer: str) -> tuple[list[Share], Json]:

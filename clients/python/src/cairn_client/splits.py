@@ -16,7 +16,7 @@ from .rules import rules_in
 from .seal_paths import folded
 from .sending import Sent, send_group
 from .session import Session
-from .terms import recipients
+from .terms import pairs_of
 
 # A group needs a deadline. This one outlasts every retry, and a clock that is minutes behind.
 _DEADLINE_S = 3600
@@ -63,7 +63,7 @@ def inheriting(session: Session, parent: str, parts: Sequence[Create], owner: st
     def completed(part: Create) -> Create:
         # A part with several shares for a named owner, and none of the fields that identify an asset of the class, is something else.
         names = " ".join(map(folded, part.data or ()))
-        is_fungible = any(it.amount > 1 for it in recipients(part))
+        is_fungible = any(amount != 1 for _, amount in pairs_of(part))
         is_other_kind = is_fungible and unique and not (has_rules or any(it in names for it in unique))
         class_ = part.class_ or (None if is_other_kind or part.class_ == "" else definition.get("name"))
         return replace(part, class_=class_, to={owner: 1} if part.to == () else part.to)

@@ -13,7 +13,7 @@ from .effects import Flow
 from .seal_paths import Seal
 from .session import Session
 from .times import instant_ms
-from .transaction import TERMS, Share, checked_amount
+from .transaction import TERMS, Amount, Share, checked_amount
 
 # An `int` is in milliseconds since 1970, and a `str` is a time with its zone.
 Deadline = datetime | int | str
@@ -36,7 +36,7 @@ def attachment(path: str | os.PathLike[str]) -> File:
 class Draft:
     """The common fields of `Create` and `Transfer`."""
 
-    to: Mapping[str, int] | Sequence[tuple[Condition, int]] = ()
+    to: Mapping[str, Amount] | Sequence[tuple[Condition, Amount]] = ()
     metadata: Mapping[str, Any] | None = None
     idempotency_key: str | None = None
     until: Deadline | None = None
@@ -44,11 +44,14 @@ class Draft:
     seal: Seal = field(default_factory=dict)
 
 
-def recipients(draft: Draft) -> list[Share]:
+def pairs_of(draft: Draft) -> list[tuple[Condition, Amount]]:
     if isinstance(draft.to, str | None):
         raise TypeError("`to` has keys and their amounts, such as {public_key: 1}")
-    pairs = draft.to.items() if isinstance(draft.to, Mapping) else draft.to
-    return [Share(checked_condition(owners), checked_amount(amount)) for owners, amount in pairs]
+    return list(draft.to.items() if isinstance(draft.to, Mapping) else draft.to)
+
+
+def recipients(draft: Draft) -> list[Share]:
+    return [Share(checked_condition(owners), checked_amount(amount)) for owners, amount in pairs_of(draft)]
 
 
 def metadata_of(session: Session, draft: Draft, payer: str, terms: Json) -> Flow[Json]:

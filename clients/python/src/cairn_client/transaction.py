@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from decimal import Decimal
 from hashlib import sha3_256, sha256
 from typing import Any, NamedTuple, Self
 
@@ -13,6 +14,8 @@ from .errors import PaymentError
 from .keys import Signer, holds, is_in_memory
 
 AMOUNT_MAX = 9 * 10**18
+# An `int` counts shares. A `Decimal` is in the unit of the class, which has `decimals` places.
+Amount = int | Decimal
 TERMS = "$cairn"
 _BYTES_MAX = 65_536
 
@@ -218,9 +221,9 @@ class Prepared(Body):
         return self.body | {"inputs": [it | {"fulfillment": value} for it, value in pairs]}
 
 
-def checked_amount(amount: int) -> int:
+def checked_amount(amount: Amount) -> int:
     if type(amount) is not int or not 1 <= amount <= AMOUNT_MAX:
-        hint = "" if isinstance(amount, int | None) else ": `to_shares` converts one with decimal places"
+        hint = "" if isinstance(amount, int | None) else ": a client's call also takes a Decimal"
         raise ValueError(f"an amount is an int from 1 to {AMOUNT_MAX}, not {amount!r}{hint}")
     return amount
 

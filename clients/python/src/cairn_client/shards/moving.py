@@ -20,7 +20,7 @@ from ..errors import (
 from ..idempotency import has_run, has_used
 from ..keys import Signer
 from ..moves import Move, Moved, together
-from ..payments import Transfer, payment_of, shares_of
+from ..payments import Transfer, payment_of, shares_of, transfer_in_shares
 from ..response import answer_of
 from ..seal_paths import Seal
 from ..wallet import Wallet, total
@@ -37,7 +37,8 @@ def move(
     """Move shares, and return when they have arrived. Vouchers go through their home, in two hops."""
     is_named = move.idempotency_key is not None
     keys, move = [owner, *more], replace(moves.keyed(move), to_ledger=move.to_ledger.lower())
-    home, _ = yield from locate(shards, move.asset)
+    home, asset = yield from locate(shards, move.asset)
+    move = yield from moves.move_in_shares(home, asset, move)
     # A wrong name must not leave the shares half way.
     if move.to_ledger != home.shard:
         yield from links.link(home, _link_to(shards, move.to_ledger))
@@ -67,6 +68,7 @@ def gather(
 ) -> Flow[OnShard[Transfer]]:
     """A transfer as the client of a shard takes it. What the keys lack there moves first, each to itself."""
     target, keys = shards.named(shard), {it.public: it for it in (owner, *more)}
+    transfer = yield from transfer_in_shares(*(yield from locate(shards, transfer.asset)), transfer)
     asset, amount = transfer.asset, total(shares_of(transfer, owner.public)[0])
     local = replace(transfer, asset=(yield from id_on(shards, shard, asset)))
 
@@ -179,20 +181,21 @@ def _source(home: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Shard]:
     def has_left(shard: Shard) -> Flow[bool]:
         return has_run(shard, owners[0], move.idempotency_key, is_current=True)
 
+    amount = moves.shares_in(move)
     if (
-        move.amount
+        amount
         and not goes_home
-        and ((yield from covers(home, owners, move.asset, move.amount)) or (yield from has_left(home)))
+        and ((yield from covers(home, owners, move.asset, amount)) or (yield from has_left(home)))
     ):
         return home
     spread = yield from holdings(shards, move.asset, owners)
     for shard in sorted(shards.all, key=lambda it: it is home):
         if shard.shard != move.to_ledger and (yield from has_left(shard)):
             return shard
-    yield from _wanted(shards, spread, move.amount, (move.asset, owners))
+    yield from _wanted(shards, spread, amount, (move.asset, owners))
     if not (away := {it: held for it, held in spread.items() if it.shard != move.to_ledger}):
         raise _already_there(move)
-    enough = [it for it, held in away.items() if held >= (move.amount or sum(away.values()))]
+    enough = [it for it, held in away.items() if held >= (amount or sum(away.values()))]
     is_partial = move.amount is None and away != spread and move.to != together(keys)
     if is_partial or not enough or (goes_home and len(enough) > 1):
         raise _scattered(spread)

@@ -9,6 +9,7 @@ from hashlib import sha256
 
 from .. import creation, exchange, names, payments, reads, sending, splits, statements
 from ..addresses import public_key
+from ..amounts import in_shares
 from ..canonical import Json, is_id
 from ..creation import Create
 from ..effects import Flow, T
@@ -21,7 +22,7 @@ from ..moves import Moved
 from ..payments import Transfer, shares_of
 from ..sending import Sent
 from ..terms import Deadline, Draft
-from ..transaction import Parsed
+from ..transaction import Amount, Parsed
 from ..wallet import total
 from .finding import for_signed, id_on, locate, shard_of
 from .listing import OnShard, Shard, ShardSet
@@ -65,6 +66,7 @@ def resolve_for_change(shards: ShardSet, name: str) -> Flow[str]:
 def transfer(shards: ShardSet, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[OnShard[Sent]]:
     """Pay where the keys have enough, or else at the home. A keyed payment or a retirement is always made there."""
     home, asset = yield from locate(shards, transfer.asset)
+    transfer = yield from payments.transfer_in_shares(home, asset, transfer)
     with suppress(Insufficient):
         if paid := (yield from _pay_from_change(home, transfer, [payer, *more])):
             return replace(paid, value=replace(paid.value, asset=asset))
@@ -226,9 +228,10 @@ def _pay_from_change(home: Shard, transfer: Transfer, keys: list[Signer]) -> Flo
     return None
 
 
-def _has_side(shard: Shard, key: str, amounts: Mapping[str, int]) -> Flow[bool]:
+def _has_side(shard: Shard, key: str, amounts: Mapping[str, Amount]) -> Flow[bool]:
     for asset, amount in amounts.items():
-        if not (yield from covers(shard, [key], asset, amount)):
+        shares = yield from in_shares(*(yield from locate(shard.shards, asset)), amount)
+        if not (yield from covers(shard, [key], asset, shares)):
             return False
     return True
 

@@ -6,7 +6,7 @@ from functools import wraps
 from typing import Concatenate, Unpack
 
 from .. import authority, cautions, freezing, models, records
-from ..authority import Act, Taking, act_of, new_owner
+from ..authority import Taking, act_of, new_owner
 from ..canonical import is_id
 from ..conditions import Condition
 from ..creation import newest_class
@@ -94,14 +94,14 @@ def reassign(
     shards: ShardSet, asset: str, key: Signer, *more: Signer, to: Condition, **taking: Unpack[Taking]
 ) -> Flow[list[OnShard[Sent]]]:
     """Reassign on every shard. An `amount` is taken on one shard, which must have all of it."""
-    return _perform(shards, act_of(asset, new_owner(to), taking), [key, *more])
+    return _perform(shards, asset, new_owner(to), taking, [key, *more])
 
 
 def withdraw(
     shards: ShardSet, asset: str, key: Signer, *more: Signer, **taking: Unpack[Taking]
 ) -> Flow[list[OnShard[Sent]]]:
     """Withdraw in the same way."""
-    return _perform(shards, act_of(asset, None, taking), [key, *more])
+    return _perform(shards, asset, None, taking, [key, *more])
 
 
 def _home_or_first(shards: ShardSet, name: str) -> Flow[tuple[Shard, str]]:
@@ -137,7 +137,11 @@ def _set_frozen(
     return done
 
 
-def _perform(shards: ShardSet, act: Act, keys: Sequence[Signer]) -> Flow[list[OnShard[Sent]]]:
+def _perform(
+    shards: ShardSet, asset: str, to: Condition | None, taking: Taking, keys: Sequence[Signer]
+) -> Flow[list[OnShard[Sent]]]:
+    home, id = yield from locate(shards, asset)
+    act = replace((yield from act_of(home, id, to, taking)), asset=asset)
     yield from shards.check_complete()
     acts, held = {}, {}
     for shard in shards.all:
