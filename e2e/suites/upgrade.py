@@ -41,6 +41,7 @@ from waiting import PATIENCE_S, until
 TOOLS = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "cairn-tools"
 TIKV_DEV = os.environ.get("CAIRN_TIKV_DEV", str(TOOLS / "tikv/cairn-tikv-dev"))
 FORMAT_TOO_NEW = 16
+CACHE = "cache_mib = 1\n"
 LOOKUP_IDS = 2000
 ERASED = "Quillfeather"
 
@@ -274,7 +275,7 @@ def evict(validators: list[Validator], writer: Writer, program: str) -> None:
             validator.process.stop()
             config = validator.config.read_text()
             assert "[tikv]\n" in config, config
-            config = config.replace("[tikv]\n", "[tikv]\ncache_mib = 1\n")
+            config = config.replace("[tikv]\n", f"[tikv]\n{CACHE}")
             validator.config.write_text(config)
             validator.start(program)
             wait_until_all_vote(validators)
@@ -322,6 +323,8 @@ def upgrade(
     wait_until_all_vote(validators)
     for validator in validators if is_upgrade else []:
         validator.process.stop()
+        # An earlier program would refuse this setting before it reads the store.
+        validator.config.write_text(validator.config.read_text().replace(CACHE, ""))
         validator.start(released)
         assert validator.process.child.wait(PATIENCE_S) == FORMAT_TOO_NEW
     print(f"{store}: all four have the {len(writer.committed)} transactions, and vote")
