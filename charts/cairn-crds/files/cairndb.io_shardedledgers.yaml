@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: d4eba6922b0e2b0c8a3f89b4783f9e61
+    cairndb.io/schema-hash: 2aeeb4a1e2231b50f245bb87bdb6fc37
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -938,12 +938,12 @@ spec:
                         type: string
                       protocol:
                         description: >-
-                          The version of the chain's rules. A new chain has 5 by default, or 3 if an
-                          image does not support 5. 1 and 2 are for yet earlier images, and in 1 the validators
-                          never change. On an existing chain, a higher number makes the validators approve
-                          the upgrade, and without a value the protocol stays as it is. A chain never
-                          returns to an earlier protocol.
-                        maximum: 5
+                          The version of the chain's rules. A new chain has 6 by default, or 5 or 3 if an
+                          image is too old for that. 1 and 2 are for yet earlier images, and in 1 the
+                          validators never change. On an existing chain, a higher number makes the validators
+                          approve the upgrade, and without a value the protocol stays as it is. A chain
+                          never returns to an earlier protocol.
+                        maximum: 6
                         minimum: 1
                         type: integer
                     type: object

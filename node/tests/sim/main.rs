@@ -3,7 +3,7 @@
 //! validators. In seeds from 1,000,000 on, the validators and the protocol change meanwhile. From
 //! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.
 //! From 3,000,000 on, clients use terms. From 4,000,000 on, shares move between two ledgers.
-//! From 5,000,000 on, two shards keep registers.
+//! From 5,000,000 on, two shards keep registers. From 6,000,000 on, classes limit their receivers.
 //!
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
 //! `CAIRN_SIM_SEEDS=1000` sets their number. The ignored tests plant bugs, and must find each.
@@ -27,6 +27,7 @@ mod node;
 mod observers;
 mod planted_bugs;
 mod proposals;
+mod receivers;
 mod recovery;
 mod registers;
 mod roster;
@@ -95,6 +96,7 @@ fn asked(name: &str) -> Option<u64> {
 fn every_seed_is_safe_and_finally_live() {
     if let Some(seed) = asked("CAIRN_SIM_SEED") {
         match seed {
+            receivers::RECEIVERS.. => println!("{:?}", receivers::run(seed)),
             registers::REGISTERS.. => println!("{:?}", registers::run(seed)),
             moves::MOVES.. => println!("{:?}", moves::run(seed)),
             _ => println!("{:?}", world::run(seed)),

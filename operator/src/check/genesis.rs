@@ -214,10 +214,12 @@ fn validators_without_support<'a>(
 }
 
 /// The protocol of a new chain: that of the spec, or else the default. If a validator's image is too old for
-/// today's default, the default is protocol 3, as it was when that image was released.
+/// today's default, the default is protocol 5 or 3, as it was when that image was released.
 fn first_protocol(cluster: &BlockchainCluster, observed: &Observed) -> Protocol {
-    let is_supported = validators_without_support(cluster, observed, Protocol::DEFAULT).is_empty();
-    let default = if is_supported { Protocol::DEFAULT } else { Protocol::V3 };
+    let is_supported =
+        |protocol: &_| validators_without_support(cluster, observed, *protocol).is_empty();
+    let default =
+        [Protocol::DEFAULT, Protocol::V5].into_iter().find(is_supported).unwrap_or(Protocol::V3);
     cluster.spec.approved_protocol().unwrap_or(default)
 }
 

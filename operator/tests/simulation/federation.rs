@@ -74,7 +74,7 @@ fn protocol(simulation: &Simulation) -> Option<u16> {
 #[test]
 fn a_new_chain_has_the_newest_protocol_unless_its_spec_or_its_image_is_older() {
     for (are_older, chain, expected) in [
-        (false, json!({}), 5),
+        (false, json!({}), 6),
         (false, json!({ "protocol": 3 }), 3),
         (true, json!({}), 3),
         (true, json!({ "protocol": 4 }), 4),

@@ -126,7 +126,7 @@ fn a_shard_is_published_once_all_its_links_are_open_and_then_stays() {
 
 #[test]
 fn a_new_shard_is_founded_with_the_protocol_of_the_first_and_approves_no_upgrade() {
-    for (first, expected) in [(3, json!(3)), (4, json!(4)), (5, Value::Null)] {
+    for (first, expected) in [(3, json!(3)), (5, json!(5)), (6, Value::Null)] {
         let mut namespace = Namespace::of_two_linked_shards();
         namespace.clusters[0]["status"]["protocol"] = first.into();
         namespace.ledger.spec.shards = 3;

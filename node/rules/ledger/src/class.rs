@@ -14,7 +14,7 @@ pub use decimals::{AmountError, Decimals};
 #[doc(hidden)]
 pub use figures::Figures;
 pub use privacy::{ErasureRule, SealedField};
-pub use register::{Authority, Editors, Power, RegisterRules};
+pub use register::{Authority, Editors, Power, Receivers, RegisterRules};
 #[doc(hidden)]
 pub use schema::Number;
 pub use schema::Schema;
@@ -118,6 +118,8 @@ impl Class {
             names_if(rules.has_registers(), &register::REPEATED_MEMBERS),
             names_if(rules.has_registers(), &register::OTHER_MEMBERS),
             names_if(rules.has_living_registers(), &["editors"]),
+            names_if(rules.limits_receivers(), &["receivers", "admits"]),
+            names_if(rules.conserves_amounts(), &["conserved_amounts"]),
         ])?;
         // The first fault is the refusal, so the order of the members is part of the protocol.
         let register = RegisterRules::read(data, rules)?;
@@ -267,8 +269,7 @@ pub(crate) fn read_version(field: Field<'_>) -> Result<u32, Refusal> {
     field.integer(1..=u32::MAX - 1)
 }
 
-/// Whether a path can name a member of a JSON object by this text. No name in free-form data may begin
-/// with `$`, or contain `.` or NUL (see `transaction::free_form`).
+/// Whether a path can name a member of a JSON object by this text. The names that protocol 6 adds have no path.
 fn is_member_name(name: &str) -> bool {
     !name.is_empty() && !name.starts_with('$') && !name.contains(['.', '\0'])
 }

@@ -65,6 +65,10 @@ pub const CLASS_KEYS_MAX: usize = 128;
 /// Maximum number of unique fields of a class. Each value stays in the registry for ever.
 pub const UNIQUE_FIELDS_MAX: usize = 8;
 
+/// Only this many of a key's last attestations in a class can admit it, so that the check has a bounded cost.
+#[doc(hidden)]
+pub const ADMISSIONS_READ_MAX: usize = 16;
+
 /// Maximum number of fields that a class demands to be sealed.
 pub const SEALED_FIELDS_MAX: usize = 16;
 

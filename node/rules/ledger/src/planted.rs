@@ -168,6 +168,16 @@ bugs! {
     FrozenIssues,
     /// The receiver and the authority both pay a payment back.
     ReversedTwice,
+    /// A receiver gets shares without signing.
+    ReceiverUnasked,
+    /// Whoever has spent a share may receive any number.
+    ChangeHidesGain,
+    /// A revoked or withdrawn attestation still admits its key.
+    RevokedAdmits,
+    /// An expired attestation still admits its key.
+    ExpiredAdmits,
+    /// A split compares shares, whatever the decimals of their classes are.
+    DecimalsIgnored,
 
     // In the voting protocol and the chain. `node/tests/sim` finds them.
 

@@ -20,10 +20,12 @@ impl Protocol {
     pub const V4: Self = Self(4);
     /// Records follow their class and have editors, an authority consents to its replacement, and work has a bound.
     pub const V5: Self = Self(5);
+    /// Data has any names, classes limit their receivers and conserve amounts, and an authority withdraws attestations.
+    pub const V6: Self = Self(6);
     /// The protocol of new chains and of upgrades, unless another is asked for: the last one whose rules are final.
-    pub const DEFAULT: Self = Self::V5;
+    pub const DEFAULT: Self = Self::V6;
     /// The last protocol that this program supports.
-    pub const NEWEST: Self = Self::V5;
+    pub const NEWEST: Self = Self::V6;
 
     /// The protocol with this number, supported or not.
     pub const fn of(number: u16) -> Self {
@@ -184,6 +186,31 @@ impl Protocol {
     /// The keywords for numbers apply to decimal strings.
     pub fn bounds_decimal_strings(self) -> bool {
         self >= Self::V5
+    }
+
+    /// Data and metadata can have any member name, except those that begin with `$cairn`.
+    pub fn allows_any_name(self) -> bool {
+        self >= Self::V6
+    }
+
+    /// A class can say who may receive its shares, and can admit keys by its attestations.
+    pub fn limits_receivers(self) -> bool {
+        self >= Self::V6
+    }
+
+    /// A class can conserve its amounts through splits and merges.
+    pub fn conserves_amounts(self) -> bool {
+        self >= Self::V6
+    }
+
+    /// The authority of a class can withdraw its attestations.
+    pub fn withdraws_attestations(self) -> bool {
+        self >= Self::V6
+    }
+
+    /// Whether all validators run a program whose answers have the status of assets.
+    pub fn certifies_status(self) -> bool {
+        self >= Self::V6
     }
 }
 

@@ -394,8 +394,15 @@ impl Refusal {
         {
             return format!("{self}: empty metadata is null");
         }
-        if matches!(self, Self::KeyName { key, .. } if key == RESERVED) {
-            return format!("{self}: `{RESERVED}` is a member of the metadata from protocol 3 on");
+        if let Self::KeyName { key, .. } = self {
+            if key == RESERVED {
+                return format!(
+                    "{self}: `{RESERVED}` is a member of the metadata from protocol 3 on"
+                );
+            }
+            return format!(
+                "{self}: protocol 6 allows any name that does not begin with `{RESERVED}`"
+            );
         }
         if let Self::DoubleSpend { by, .. } = self {
             return format!("{self} by transaction {by}");

@@ -1,5 +1,5 @@
 //! The terms of registers, from protocol 4 on: revisions of records, acts of an authority, and handovers. Protocol 5
-//! adds edits, acceptances and reversals. A *register* is a class with [`crate::class::RegisterRules`], which say which
+//! adds edits, acceptances and reversals, and protocol 6 admissions. A *register* is a class with [`crate::class::RegisterRules`], which say which
 //! of these terms it allows. `docs/reference/registers.md` specifies them.
 //!
 //! The [`crate::registry`] is something else: the part of the state in which all rules keep their entries. An entry is
@@ -35,6 +35,9 @@ pub(crate) const TERMS_OF_TRANSFER: [&str; 5] =
 /// The terms that protocol 5 adds.
 pub(crate) const LATER_TERMS_OF_CREATE: [&str; 1] = ["custody_class"];
 pub(crate) const LATER_TERMS_OF_TRANSFER: [&str; 3] = ["edit", "accept", "reverses"];
+
+/// The term that protocol 6 adds to a CREATE.
+pub(crate) const ADMISSION: [&str; 1] = ["admission"];
 
 /// The members of `metadata.$cairn` for registers. `Deserialize` is for displays, and checks less than the rules do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,6 +81,9 @@ pub struct RegisterTerms {
     /// payment itself, so a second reversal of another amount is not refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reverses: Option<TransactionId>,
+    /// In an attestation about a key, if its class has `admits`: the next number in the key's [`Series::Admissions`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub admission: Option<u32>,
 }
 
 /// The term `edit`: an editor revises a record in place of its owners.
@@ -195,9 +201,15 @@ impl RegisterTerms {
 
     /// Whether a member of `metadata.$cairn` with this name is one of these terms.
     pub fn has_name(name: &str) -> bool {
-        [&TERMS_OF_CREATE[..], &TERMS_OF_TRANSFER, &LATER_TERMS_OF_CREATE, &LATER_TERMS_OF_TRANSFER]
-            .iter()
-            .any(|names| names.contains(&name))
+        [
+            &TERMS_OF_CREATE[..],
+            &TERMS_OF_TRANSFER,
+            &LATER_TERMS_OF_CREATE,
+            &LATER_TERMS_OF_TRANSFER,
+            &ADMISSION,
+        ]
+        .iter()
+        .any(|names| names.contains(&name))
     }
 
     /// Whether only protocol 5 and later ones have its syntax.

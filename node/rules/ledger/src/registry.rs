@@ -14,7 +14,7 @@
 //! | an asset of a class | the number of its first shares, if not 1; for an attestation the key of its class's version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
-//! | a revision, a claim, a freeze, a handover, an acceptance | see [`crate::register`] |
+//! | a revision, a claim, a freeze, a handover, an acceptance, an admission | see [`crate::register`] |
 //! | a reversal | the transaction that has paid the payment back |
 
 mod classes;
@@ -317,6 +317,19 @@ impl Registry<'_> {
             return None;
         }
         self.rules_at(view, key_in(kind))
+    }
+
+    /// Like [`Registry::rules_of`], for an attestation.
+    pub fn rules_of_attestation(
+        &mut self,
+        view: &View,
+        attestation: TransactionId,
+    ) -> Option<Rc<RegisterRules>> {
+        if self.get(view, kind_key(attestation))? != STATEMENT {
+            return None;
+        }
+        let version = self.get(view, detail_key(attestation))?;
+        self.rules_at(view, key_in(version))
     }
 
     /// The version of a link with a [`Link::key`].

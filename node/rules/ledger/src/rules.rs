@@ -21,8 +21,10 @@ mod motions;
 mod moves;
 mod notices;
 mod policies;
+mod receivers;
 mod records;
 mod registers;
+mod splits;
 mod transfer;
 mod versions;
 mod voting;
@@ -249,19 +251,29 @@ impl Checker<'_, '_> {
             return Err(groups::incomplete_group());
         }
         self.check_operation(view, transaction)?;
-        self.check_other_records(view, transaction, NO_GROUP)
+        self.check_with_members(view, transaction, NO_GROUP)
     }
 
     /// Checks a transaction without regard to its group. That is not enough to commit it.
     pub fn check_member(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         self.check_committable(view, transaction)?;
         self.check_operation(view, transaction)?;
-        // Another member of its group may release a unique value that this one takes. So `check_group`, which has all
-        // members, checks the other records.
+        // `check_group` has all members, and makes the remaining checks.
         if transaction.group().is_some() {
             return Ok(());
         }
-        self.check_other_records(view, transaction, NO_GROUP)
+        self.check_with_members(view, transaction, NO_GROUP)
+    }
+
+    /// The checks that another member of its group can satisfy: by releasing a unique value, or as a receiver who signs.
+    fn check_with_members(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        members: &[&Parsed],
+    ) -> Result<(), Refusal> {
+        self.check_other_records(view, transaction, members)?;
+        self.check_receivers(view, transaction, members)
     }
 
     /// Checks that this chain can still commit a transaction: it is no repetition, names no other chain, and has not

@@ -126,6 +126,8 @@ pub struct Parsed {
     /// Whether protocol 1 refuses it for one of two reasons. Its free-form data has a member `language` that is none of
     /// MongoDB's languages. Or its id is the hash of its numbers as they are written, and not of their canonical form.
     needs_protocol_2: bool,
+    /// Whether its free-form data has a name that MongoDB's rule forbids.
+    needs_protocol_6: bool,
 }
 
 /// A signature in the fulfillment of an input.
@@ -229,6 +231,7 @@ impl Parsed {
             is_erased: false,
             may_govern: false,
             needs_protocol_2: false,
+            needs_protocol_6: false,
         }
     }
     fn set_reserved(&mut self, reserved: Reserved) {
@@ -245,10 +248,11 @@ impl Parsed {
         mark_of(&self.bytes, &Outcome::Committed)
     }
     /// The first protocol that certainly accepts its syntax. If it contains the definition of a class, that is
-    /// protocol 5, which extends the syntax of classes. An earlier protocol may accept the class too, but only its own
+    /// protocol 6, which extends the syntax of classes. An earlier protocol may accept the class too, but only its own
     /// parser can tell.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
+            _ if self.needs_protocol_6 => Protocol::V6,
             Some(reserved) => reserved.earliest_protocol(),
             None if self.is_salted => Protocol::V3,
             None if self.needs_protocol_2 => Protocol::V2,

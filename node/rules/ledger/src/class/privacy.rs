@@ -75,7 +75,18 @@ impl SealedField {
         mut value: &'v Value<'v>,
     ) -> Result<Option<&'v Value<'v>>, Refusal> {
         let Some(names) = self.names_in(root) else { return Ok(None) };
-        for name in names {
+        let names = Vec::from_iter(names);
+        let asset = if root == "metadata" { "" } else { "asset." };
+        let refusal = |why| Rule::ClassSealed.at(format_args!("{asset}{}", self.field), why);
+        for (depth, name) in names.iter().enumerate() {
+            // Many programs write a nested field as one name with dots. That would be stored in clear.
+            let spells_path = |dotted: &str| {
+                dotted.contains('.') && dotted.split('.').zip(&names[depth..]).all(|(a, b)| a == *b)
+            };
+            if value.as_object().unwrap_or_default().iter().any(|(name, _)| spells_path(name)) {
+                let why = "must be sealed, so it must be nested, and not in a name with dots";
+                return Err(refusal(why.to_owned()));
+            }
             let Some(member) = value.get(name) else { return Ok(None) };
             value = member;
             let version = value.get("sealed").and_then(Value::as_str);
@@ -93,8 +104,7 @@ impl SealedField {
                 None => return Ok(Some(value)),
             },
         };
-        let asset = if root == "metadata" { "" } else { "asset." };
-        Err(Rule::ClassSealed.at(format_args!("{asset}{}", self.field), why))
+        Err(refusal(why))
     }
 }
 

@@ -1,10 +1,10 @@
-//! The members of a class that protocols 4 and 5 add for registers. [`Class`] is released, and cannot gain a field.
+//! The members of a class that protocols 4 to 6 add for registers. [`Class`] is released, and cannot gain a field.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Class, Comparison, Decimals, SealedField, UniqueField, is_short_path};
+use super::{Class, Comparison, Decimals, SealedField, UniqueField, is_short_path, read_name};
 use crate::{
     erasure::Ground,
     field::Field,
@@ -18,7 +18,7 @@ use crate::{
 pub(super) const REPEATED_MEMBERS: [&str; 4] =
     ["records", "compare", "expires_field", "conserved_field"];
 
-/// The other members that protocol 4 adds. `editors` is in neither list, because only protocol 5 adds it.
+/// The other members that protocol 4 adds. Those of later protocols are in neither list.
 pub(super) const OTHER_MEMBERS: [&str; 4] = ["authority", "decimals", "one_share", "custody"];
 
 /// The rules of a register. Each is off unless the class asks for it, and an asset keeps those of its own version.
@@ -56,6 +56,48 @@ pub struct RegisterRules {
     /// The path of the field of the data whose sum a split cannot raise. It never changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conserved_field: Option<String>,
+    /// Whether the parts of a split have at most the amount that it retires. It never changes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub conserved_amounts: bool,
+    /// Who may receive its shares.
+    #[serde(skip_serializing_if = "Receivers::is_anybody")]
+    pub receivers: Receivers,
+    /// Whether its attestations admit keys as the [`Receivers`] of other classes. It never changes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub admits: bool,
+}
+
+/// Who may receive the shares of a class, or their custody.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Receivers {
+    /// Any key.
+    #[default]
+    Anybody,
+    /// Keys that sign the transaction, or a member of its group.
+    Signing,
+    /// Keys with an attestation in force of the class with this name.
+    Attested(String),
+}
+
+impl Receivers {
+    /// Whether it limits nothing.
+    pub fn is_anybody(&self) -> bool {
+        *self == Self::Anybody
+    }
+
+    fn read(field: Field<'_>) -> Result<Self, Refusal> {
+        match field.value.as_str() {
+            Some("anybody") => Ok(Self::Anybody),
+            Some("signing") => Ok(Self::Signing),
+            None if field.get("attested").is_some() => {
+                field.only(&["attested"])?;
+                read_name(field.required("attested")?).map(Self::Attested)
+            }
+            _ => Err(field.must_be(r#""anybody", "signing" or {"attested": CLASS}"#)),
+        }
+    }
 }
 
 /// The authority of a class. Its keys are those of the current version. It has a power over an asset only if the
@@ -220,11 +262,17 @@ impl RegisterRules {
         self.one_share || self.records || self.custody || self.conserved_field.is_some()
     }
 
-    /// Whether its assets never leave the ledger that created them, because only that one knows their revisions, expiry
-    /// or custodian.
+    /// Whether its assets never leave the ledger that created them, because only that one knows their revisions, expiry,
+    /// custodian or receivers.
     #[doc(hidden)]
     pub fn stays_at_home(&self) -> bool {
-        self.records || self.custody || self.expires_field.is_some()
+        self.records || self.custody || self.expires_field.is_some() || !self.receivers.is_anybody()
+    }
+
+    /// Whether only the first shard creates its assets, because that one keeps all admissions.
+    #[doc(hidden)]
+    pub fn needs_first_shard(&self) -> bool {
+        self.admits || matches!(self.receivers, Receivers::Attested(_))
     }
 
     /// The term `register`: the rules that say what the registry keeps of an asset's data. A transaction repeats them,
@@ -254,6 +302,9 @@ impl RegisterRules {
             compare: data.optional("compare", |compare| Comparison::read(compare, rules))?,
             expires_field: data.optional("expires_field", read_path)?,
             conserved_field: data.optional("conserved_field", read_path)?,
+            conserved_amounts: data.flag("conserved_amounts")?,
+            receivers: data.optional("receivers", Receivers::read)?.unwrap_or_default(),
+            admits: data.flag("admits")?,
         })
     }
 
@@ -282,6 +333,19 @@ impl RegisterRules {
             let name = if class.reissuable { "reissuable" } else { "decimals" };
             let expected = "left out with `one_share`, `records`, `custody` or `conserved_field`, where an asset has one share";
             return Err(data.required(name)?.must_be(expected));
+        }
+        if self.conserved_amounts && (class.reissuable || self.has_one_share()) {
+            let expected = "left out with `reissuable`, which would raise the amount of a part, and where an asset has one share";
+            return Err(data.required("conserved_amounts")?.must_be(expected));
+        }
+        if self.admits && self.records {
+            let expected = "left out with `records`, which have no attestations";
+            return Err(data.required("admits")?.must_be(expected));
+        }
+        if self.needs_first_shard() && class.home.is_some() {
+            let expected =
+                "left out with `admits` or attested receivers, which need the first shard";
+            return Err(data.required("home")?.must_be(expected));
         }
         if self.editors.is_some() && !self.records {
             return Err(data.required("editors")?.must_be("left out without `records`"));

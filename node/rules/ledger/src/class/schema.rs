@@ -43,6 +43,16 @@ type NodeId = usize;
 /// The node of the whole schema.
 const ROOT: NodeId = 0;
 
+/// A keyword that only searches use. The rules compare schemas without it, so all values are equal.
+#[derive(Clone, Copy, Debug, Default)]
+struct Annotation(bool);
+
+impl PartialEq for Annotation {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
 /// The keywords of one schema object.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Node {
@@ -56,6 +66,8 @@ struct Node {
     pattern: Option<Pattern>,
     /// Whether it has `"format": "decimal"`.
     is_decimal: bool,
+    /// Whether it has `"format": "date-time"`.
+    is_time: Annotation,
 
     properties: BTreeMap<String, NodeId>,
     pattern_properties: Vec<(Pattern, NodeId)>,
@@ -258,15 +270,23 @@ impl Schema {
 
     /// Whether the field at a path, or each element of an array there, has `"format": "decimal"`.
     pub fn declares_decimal(&self, path: &[String]) -> bool {
-        if self.nodes.is_empty() {
-            return false;
-        }
-        let mut ids = self.with_parts(vec![ROOT]);
+        self.nodes_at(path).any(|node| node.is_decimal)
+    }
+
+    /// Whether the field at a path, or each element of an array there, has `"format": "date-time"`.
+    #[doc(hidden)]
+    pub fn declares_time(&self, path: &[String]) -> bool {
+        self.nodes_at(path).any(|node| node.is_time.0)
+    }
+
+    fn nodes_at(&self, path: &[String]) -> impl Iterator<Item = &Node> {
+        let root = if self.nodes.is_empty() { Vec::new() } else { vec![ROOT] };
+        let mut ids = self.with_parts(root);
         for name in path {
             let members = ids.iter().filter_map(|id| self.nodes[*id].properties.get(name));
             ids = self.with_parts(members.copied().collect());
         }
-        ids.iter().any(|id| self.nodes[*id].is_decimal)
+        ids.into_iter().map(|id| &self.nodes[id])
     }
 
     /// The paths of the decimal strings that have keywords for numbers, which only protocol 5 applies to them. `*`

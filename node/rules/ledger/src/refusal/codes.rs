@@ -118,6 +118,7 @@ pub(super) const CODES: &[(u16, &str)] = &[
     (112, "NUMBER_TAKEN"),
     (113, "RECORD_EDITOR"),
     (114, "REVERSAL_DONE"),
+    (115, "CLASS_RECEIVER"),
 ];
 
 pub(super) fn code_of(number: u16) -> &'static str {

@@ -145,7 +145,7 @@ pub enum RegisterRule {
     RevisionConflict = 108,
     /// An asset of the class has exactly one share.
     ClassShares = 109,
-    /// A split would raise the sum of a conserved field.
+    /// A split would raise the sum of a conserved field, or of conserved amounts.
     ClassConserved = 110,
     /// Neither the custodian nor the owners have signed a handover.
     CustodySigner = 111,
@@ -155,6 +155,8 @@ pub enum RegisterRule {
     RecordEditor = 113,
     /// The payment was paid back already.
     ReversalDone = 114,
+    /// A receiver has not signed, or is not admitted.
+    ClassReceiver = 115,
 }
 
 impl RegisterRule {

@@ -31,7 +31,7 @@ fn numbers_and_codes_never_change() {
         100 MOVE_UNPROVEN,101 MOVE_DONE,102 NOTICE_FALSE,103 CLASS_SHARD,104 FROZEN,\
         105 ASSET_EXPIRED,106 AUTHORITY_SIGNER,107 AUTHORITY_POWER,108 REVISION_CONFLICT,\
         109 CLASS_SHARES,110 CLASS_CONSERVED,111 CUSTODY_SIGNER,112 NUMBER_TAKEN,113 RECORD_EDITOR,\
-        114 REVERSAL_DONE";
+        114 REVERSAL_DONE,115 CLASS_RECEIVER";
     assert_eq!(known.join(","), expected);
     assert_eq!(RecordedRefusal { number: 999, text: String::new() }.code(), "UNKNOWN");
 }

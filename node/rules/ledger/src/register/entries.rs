@@ -25,6 +25,8 @@ pub enum Series<'s> {
     Handovers(TransactionId),
     /// The transfers by which the owners of a record have accepted later versions of its class.
     Acceptances(TransactionId),
+    /// The attestations about a key in a class with `admits`.
+    Admissions(&'s str, PublicKey),
 }
 
 impl Series<'_> {
@@ -45,6 +47,9 @@ impl Series<'_> {
             }
             Self::Handovers(asset) => hashed(&[b"cairn/handover/1", &asset.0, &digits]),
             Self::Acceptances(record) => hashed(&[b"cairn/acceptance/1", &record.0, &digits]),
+            Self::Admissions(class, key) => {
+                hashed(&[b"cairn/admission/1", class.as_bytes(), &key.0, &digits])
+            }
         }
     }
 }

@@ -38,6 +38,7 @@ impl RegisterTerms {
             edit: reserved.optional("edit", read_edit)?,
             accept: reserved.optional("accept", read_acceptance)?,
             reverses: reserved.optional("reverses", |id| id.hash())?,
+            admission: reserved.optional("admission", |number| number.integer(1..=NUMBER_MAX))?,
         })))
     }
 }

@@ -43,6 +43,22 @@ impl Checker<'_, '_> {
         (is_granted || planted!(PowerOverOldAssets)).then(|| class.name.clone())
     }
 
+    /// The name of the class of an attestation, if the act is a withdrawal that the attestation's version allows.
+    fn class_of_withdrawable(
+        &mut self,
+        view: &View,
+        attestation: TransactionId,
+        act: Power,
+    ) -> Option<String> {
+        if act != Power::Withdraw || !self.electorate.rules().withdraws_attestations() {
+            return None;
+        }
+        let is_granted =
+            self.registry.rules_of_attestation(view, attestation).is_some_and(|it| it.grants(act));
+        let class = self.registry.class_of(view, attestation)?;
+        is_granted.then(|| class.name.clone())
+    }
+
     /// Checks a reassignment or a withdrawal of the outputs `rows`. The authority signs in place of the owners, and no
     /// freeze or expiry stops it. It can take shares in escrow too, but must then leave their owner no rest.
     pub(super) fn check_act(
@@ -52,7 +68,10 @@ impl Checker<'_, '_> {
         Act { act, from }: &Act,
         rows: &[&OutputRow],
     ) -> Result<(), Refusal> {
-        let class = self.granting_class(view, transaction.asset(), *act);
+        let asset = transaction.asset();
+        let class = self
+            .granting_class(view, asset, *act)
+            .or_else(|| self.class_of_withdrawable(view, asset, *act));
         let Some(authority) = class.and_then(|name| self.authority(view, &name, *act)) else {
             let why = format_args!("is `{act}`, and no authority has that power over this asset");
             return Err(RegisterRule::AuthorityPower.at(ACT, why));

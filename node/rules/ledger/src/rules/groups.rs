@@ -50,7 +50,7 @@ impl Checker<'_, '_> {
         self.check_member(view, member)?;
         check_conflicts(index, member, taken)?;
         check_parents(member, members)?;
-        self.check_other_records(view, member, members)?;
+        self.check_with_members(view, member, members)?;
         self.check_conserved(view, member, members)
     }
 }

@@ -150,6 +150,13 @@ impl Checker<'_, '_> {
                 format_args!("must be {home}, the shard that keeps the unique values of `{name}`");
             return Err(Rule::ClassShard.at("metadata.$cairn.chain", why));
         }
+        // With all admissions on one shard, a single revocation ends one.
+        if let Some(first) = source
+            && self.registry.rules_at(view, key).is_some_and(|rules| rules.needs_first_shard())
+        {
+            let why = format_args!("must be {first}, the shard that keeps the admissions of keys");
+            return Err(Rule::ClassShard.at("metadata.$cairn.chain", why));
+        }
         Ok(())
     }
 

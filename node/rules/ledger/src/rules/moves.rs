@@ -112,6 +112,11 @@ impl Checker<'_, '_> {
                 "must have in `class` the version with which the asset was created, if it has one here",
             );
         }
+        if rules.as_ref().is_some_and(|rules| !rules.receivers.is_anybody()) {
+            return refuse(
+                "has an asset whose class limits its receivers, which stays on the ledger that created it",
+            );
+        }
         if rules.as_ref().is_some_and(|rules| rules.stays_at_home()) {
             return refuse(
                 "has a record, or an asset with an expiry or a custodian, which stays on the ledger that created it",

@@ -1,18 +1,17 @@
-//! The rules of registers for new assets, transfers and splits. `authority`, `custody`, `editors`, `records` and
-//! `versions` have the others.
+//! The rules of registers for new assets and transfers. `authority`, `custody`, `editors`, `receivers`, `records`,
+//! `splits` and `versions` have the others.
 //!
-//! A *register* is a class with [`RegisterRules`], such as an authority that freezes, or a field with an expiry. A
-//! *split* is a group that retires assets, the *parents*, and creates new ones from them, the *parts*. A *conserved*
-//! field is a quantity whose total no split may raise. `docs/reference/registers.md` specifies these rules.
+//! A *register* is a class with [`RegisterRules`], such as an authority that freezes, or a field with an expiry.
+//! `docs/reference/registers.md` specifies these rules.
 
-use std::{collections::BTreeSet, rc::Rc};
+use std::rc::Rc;
 
 use super::{
     Checker, OutputRow, Reads, View, editors, is_revision, records, spent_outputs,
     unretired_conditions, versions,
 };
 use crate::{
-    class::{Class, Figures, RegisterRules},
+    class::{Class, RegisterRules},
     ids::{OutputReference, PublicKey, TransactionId},
     refusal::{Refusal, RegisterRule, Rule},
     register::{RegisterTerms, Series},
@@ -51,7 +50,7 @@ impl Checker<'_, '_> {
             && (self.registry.get(view, series.key(number + 1)).is_none() || planted!(NumberTwice))
     }
 
-    /// Checks that a freeze, a handover or an acceptance takes the next number of its series.
+    /// Checks that a freeze, a handover, an acceptance or an admission takes the next number of its series.
     pub(super) fn check_next_number(
         &mut self,
         view: &View,
@@ -86,6 +85,7 @@ impl Checker<'_, '_> {
             );
             return Err(Rule::ClassMismatch.at("metadata.$cairn.register", why));
         }
+        self.check_admission(view, transaction, class, rules)?;
         let Some(rules) = rules else { return Ok(()) };
         // The remaining rules are on shares and their receivers, and a statement has neither.
         if !transaction.terms().is_some_and(|terms| terms.has_shares()) {
@@ -190,79 +190,6 @@ impl Checker<'_, '_> {
             }
         }
         true
-    }
-
-    /// Checks a split: the members of a group that have the same parents as `part` have together at most the parents'
-    /// quantity of a conserved field. No parent can be split twice: an asset with such a field has one share, and
-    /// `check_parents` has found a member that retires it.
-    pub(super) fn check_conserved(
-        &mut self,
-        view: &View,
-        part: &Parsed,
-        members: &[&Parsed],
-    ) -> Result<(), Refusal> {
-        let parents = self.conserved_parents(view, part);
-        if parents.is_empty() {
-            return Ok(());
-        }
-        let refuse =
-            |why: &str| Err(RegisterRule::ClassConserved.at("metadata.$cairn.parents", why));
-        let stated_rules = part.register_terms().and_then(|terms| terms.register.as_ref());
-        let part_field = stated_rules.and_then(|rules| rules.conserved_field.as_ref());
-        let mut remaining = 0_u128;
-        for (parent, field) in &parents {
-            // The CREATE of such an asset always records its quantity. So a parent without one was created on another
-            // ledger, and is a voucher here.
-            let Some(quantity) = self.registry.figures(view, *parent).quantity else {
-                return refuse(
-                    "has a voucher with a conserved field: move it to its home, and split it there",
-                );
-            };
-            if part_field != Some(field) {
-                return refuse(&format!(
-                    "has an asset whose `{field}` is conserved, so the class of each part must conserve it too"
-                ));
-            }
-            remaining += quantity;
-        }
-        for member in members {
-            let member_parents = self.conserved_parents(view, member);
-            if member_parents.is_disjoint(&parents) {
-                continue;
-            }
-            if member_parents != parents {
-                return refuse(
-                    "must be the same in all parts that share a parent with a conserved field",
-                );
-            }
-            let figures =
-                member.reserved().and_then(|reserved| reserved.figures).map(Figures::decode);
-            // A member without a quantity does not conserve the field. Its own check refuses it, and so the group.
-            let quantity = figures.and_then(|figures| figures.quantity).unwrap_or(0);
-            if quantity <= remaining {
-                remaining -= quantity;
-            } else if !planted!(SplitGains) {
-                return refuse("has less of the conserved field than the parts have together");
-            }
-        }
-        Ok(())
-    }
-
-    /// The parents of a transaction that have a conserved field, each with the path of that field.
-    fn conserved_parents(
-        &mut self,
-        view: &View,
-        part: &Parsed,
-    ) -> BTreeSet<(TransactionId, String)> {
-        let mut parents = BTreeSet::new();
-        for parent in part.terms().into_iter().flat_map(|terms| &terms.parents) {
-            if let Some(rules) = self.registry.rules_of(view, *parent)
-                && let Some(field) = &rules.conserved_field
-            {
-                parents.insert((*parent, field.clone()));
-            }
-        }
-        parents
     }
 }
 

@@ -7,6 +7,7 @@ mod erasures;
 mod exchange;
 mod exempt;
 mod motions;
+mod protocol_6;
 mod records;
 mod registers;
 mod signers;

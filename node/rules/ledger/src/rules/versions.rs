@@ -106,6 +106,7 @@ impl Checker<'_, '_> {
         new: &Class,
     ) -> Result<(), Refusal> {
         self.check_first_shard(view)?;
+        self.check_admitting_class(view, transaction)?;
         let name = &new.name;
         let current = self.registry.version(view, name);
         if new.version == 1 {
@@ -250,6 +251,8 @@ fn check_lasting_rules(old: &RegisterRules, new: &RegisterRules) -> Result<(), R
         ("records", old.records == new.records),
         ("compare", old.compare == new.compare),
         ("conserved_field", old.conserved_field == new.conserved_field),
+        ("conserved_amounts", old.conserved_amounts == new.conserved_amounts),
+        ("admits", old.admits == new.admits),
     ];
     if let Some((name, _)) = fixed.into_iter().find(|(_, stays)| !stays) {
         return Err(

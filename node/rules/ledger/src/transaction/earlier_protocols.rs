@@ -8,7 +8,7 @@
 use super::{
     free_form,
     parser::{Document, check_id, hash_as_written, parse_without_scanner},
-    reserved, schema,
+    schema,
 };
 use crate::{json::Strictness, protocol::Protocol, refusal::Refusal};
 
@@ -28,11 +28,10 @@ pub(crate) fn refusal_in_protocol_1(bytes: &[u8]) -> Option<Refusal> {
     free_form::check_languages(&value).err()
 }
 
-/// The refusal that protocols 1 and 2, which do not reserve the name `$cairn`, have for these bytes in place of the
-/// result of [`super::parse`]. `None` if that result applies, as it does to all bytes without that name.
+/// The refusal that protocols 1 and 2, which apply MongoDB's rule to all names, have for these bytes in place of the
+/// result of [`super::parse`]. `None` if that result applies, as it does to all bytes whose names obey that rule.
 pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
     let Document { value, canonical, .. } = Document::read(bytes, Strictness::Strict).ok()?;
-    reserved::member(&value)?;
     if check_id(&value, canonical.hash().id).is_err() {
         // From protocol 2 on, the id may also be the hash of the numbers as they were sent.
         hash_as_written(&value)?;

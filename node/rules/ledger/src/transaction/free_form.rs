@@ -2,7 +2,7 @@
 //!
 //! *Free-form data* is `asset.data` and `metadata`. BigchainDB stores it in MongoDB, where a name may not begin with
 //! `$` or contain `.` or NUL, and where a member `language` selects the language of the text index. Cairn keeps the
-//! rule on names in all protocols, and the rule on languages in protocol 1.
+//! rule on names until protocol 5, and the rule on languages in protocol 1.
 
 use super::{
     python::{ECHO_BYTES_MAX, python_str},
@@ -83,6 +83,24 @@ pub(super) fn check_unreserved_names(
     Ok(())
 }
 
+/// Checks that only the reserved member of the metadata has a name that begins with `$cairn`, in any case. So a term
+/// that is misplaced or misspelled is refused, and not ignored.
+pub(super) fn check_own_names(transaction: &Value<'_>) -> Result<(), Refusal> {
+    let check = |key: &Text<'_>, object| match key.get(..RESERVED.len()) {
+        Some(start) if start.eq_ignore_ascii_case(RESERVED) => Err(name_refusal(key, object)),
+        Some(_) | None => Ok(()),
+    };
+    if let Some(data) = asset_data(transaction) {
+        check_each_member(data, &|key, _| check(key, "asset"))?;
+    }
+    let metadata = transaction.get("metadata").and_then(Value::as_object).unwrap_or_default();
+    for (name, value) in metadata.iter().filter(|(name, _)| name != RESERVED) {
+        check(name, "metadata")?;
+        check_each_member(value, &|key, _| check(key, "metadata"))?;
+    }
+    Ok(())
+}
+
 /// Checks that each `language` in `asset.data` and `metadata` is one of MongoDB's.
 pub(super) fn check_languages(transaction: &Value<'_>) -> Result<(), Refusal> {
     for value in [asset_data(transaction), transaction.get("metadata")].into_iter().flatten() {
@@ -111,9 +129,13 @@ fn check_each_member(
 /// Checks one name by MongoDB's rule. `object` is `asset` or `metadata`, for the message of the refusal.
 fn check_name(key: &Text<'_>, object: &'static str) -> Result<(), Refusal> {
     if key.starts_with('$') || key.bytes().any(|byte| matches!(byte, b'.' | 0)) {
-        return Err(Refusal::KeyName { key: truncated(key, ECHO_BYTES_MAX).to_owned(), object });
+        return Err(name_refusal(key, object));
     }
     Ok(())
+}
+
+fn name_refusal(key: &Text<'_>, object: &'static str) -> Refusal {
+    Refusal::KeyName { key: truncated(key, ECHO_BYTES_MAX).to_owned(), object }
 }
 
 fn check_language(key: &Text<'_>, value: &Value<'_>) -> Result<(), Refusal> {

@@ -195,14 +195,22 @@ fn check_content(
         None => schema::check(value)?,
     };
     let reserved_member = reserved::member(value);
-    match reserved_member {
+    let by_mongodb = match reserved_member {
         Some(member) => {
             let is_class = member.get("declares").and_then(Value::as_str) == Some("class");
             let has_schemas = is_class && protocol.has_full_schemas();
-            free_form::check_unreserved_names(value, has_schemas)?;
+            free_form::check_unreserved_names(value, has_schemas)
         }
-        None => free_form::check_names(value)?,
-    }
+        None => free_form::check_names(value),
+    };
+    let needs_protocol_6 = match by_mongodb {
+        Ok(()) => false,
+        Err(refusal) if !protocol.allows_any_name() => return Err(refusal),
+        Err(_) => {
+            free_form::check_own_names(value)?;
+            true
+        }
+    };
     let (body, data_spans) = match document.scanned {
         Some(scanned) => (scanned.body, Some(scanned.data_spans)),
         None => (body::read(value, operation, strictness)?, None),
@@ -210,6 +218,7 @@ fn check_content(
 
     let mut parsed = Parsed::new(bytes, hashes.id, operation, body, strictness);
     parsed.data_spans = data_spans;
+    parsed.needs_protocol_6 = needs_protocol_6;
     if operation == Operation::ValidatorElection {
         parsed.proposed_power = operation::proposed_power(value);
     }

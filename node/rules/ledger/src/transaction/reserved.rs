@@ -195,10 +195,13 @@ impl Reserved {
 
     /// The first protocol that certainly accepts these terms.
     pub(super) fn earliest_protocol(&self) -> Protocol {
-        // Every definition of a class counts, because it may use syntax that protocol 5 has added. Only the parser of
+        // Every definition of a class counts, because it may use syntax that protocol 6 has added. Only the parser of
         // an earlier protocol could tell.
-        let may_need_protocol_5 = self.has_classes()
-            || self.has_short_expiry
+        let is_admission = self.register.as_ref().is_some_and(|terms| terms.admission.is_some());
+        if self.has_classes() || is_admission {
+            return Protocol::V6;
+        }
+        let may_need_protocol_5 = self.has_short_expiry
             || self.register.as_deref().is_some_and(RegisterTerms::needs_protocol_5)
             || matches!(self.motion, Some(Motion::ReplaceAuthority { .. }));
         if may_need_protocol_5 {

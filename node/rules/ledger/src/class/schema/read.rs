@@ -225,7 +225,9 @@ impl SchemaReader<'_> {
             node.pattern = self.read_pattern(&pattern.text()?, pattern);
         }
         node.multiple_of = field.optional("multipleOf", read_divisor)?;
-        node.is_decimal = field.value.get("format").and_then(Value::as_str) == Some("decimal");
+        let format = field.value.get("format").and_then(Value::as_str);
+        node.is_decimal = format == Some("decimal");
+        node.is_time.0 = format == Some("date-time");
         node.all_of = target.into_iter().chain(self.read_list(field, "allOf")?).collect();
         for (keyword, is_exclusive) in [("anyOf", false), ("oneOf", true)] {
             let all = self.read_list(field, keyword)?;

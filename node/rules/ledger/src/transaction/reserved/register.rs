@@ -115,6 +115,7 @@ fn check_register_members(field: Field<'_>, operation: Operation) -> Result<(), 
         MemberRule { name: "edit",          needs: &["revision"],          excludes: &["authority", "escrow"] },
         MemberRule { name: "accept",        needs: &["chain"],             excludes: &["revision", "authority", "escrow", "retire", "move"] },
         MemberRule { name: "reverses",      needs: &["chain"],             excludes: &["revision", "accept", "escrow", "retire", "move"] },
+        MemberRule { name: "admission",     needs: &["class", "about"],    excludes: &[] },
     ];
     check_members(field, &rules)
 }
@@ -218,12 +219,18 @@ impl Reserved {
         })
     }
 
-    /// The number that an acceptance, a freeze, a handover or a revision takes.
+    /// The number that an acceptance, an admission, a freeze, a handover or a revision takes.
     pub(crate) fn series_entry(&self, transaction: &Parsed) -> Option<SeriesEntry<'_>> {
         let register_terms = self.register.as_deref()?;
         if let Some(acceptance) = &register_terms.accept {
             let series = Series::Acceptances(transaction.asset);
             return Some(SeriesEntry { series, number: acceptance.number });
+        }
+        if let Some(number) = register_terms.admission
+            && let Some(class) = &self.terms.class
+            && let Some(Subject::Key(key)) = self.terms.about
+        {
+            return Some(SeriesEntry { series: Series::Admissions(&class.name, key), number });
         }
         if let Some(freeze) = &register_terms.freeze
             && let Some(subject) = self.terms.about

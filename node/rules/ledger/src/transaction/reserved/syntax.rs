@@ -15,7 +15,7 @@ use crate::{
     protocol::Protocol,
     refusal::{Refusal, SchemaFault},
     register::{
-        LATER_TERMS_OF_CREATE, LATER_TERMS_OF_TRANSFER, RegisterTerms, TERMS_OF_CREATE,
+        ADMISSION, LATER_TERMS_OF_CREATE, LATER_TERMS_OF_TRANSFER, RegisterTerms, TERMS_OF_CREATE,
         TERMS_OF_TRANSFER,
     },
     terms::{ClassReference, Declares, Escrow, File, GroupMember, Subject, Terms},
@@ -44,6 +44,7 @@ pub(super) fn check_names(
             names_if(protocol.has_motions(), &["motion"]),
             names_if(protocol.has_registers(), &TERMS_OF_CREATE),
             names_if(protocol.has_living_registers(), &LATER_TERMS_OF_CREATE),
+            names_if(protocol.limits_receivers(), &ADMISSION),
         ])?,
         Operation::Transfer => reserved.only_of(&[
             NAMES_IN_TRANSFER,
