@@ -78,11 +78,15 @@ pub struct BalanceEntry {
     /// The first moment at which the shares are expired, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_ms: Option<u64>,
+    /// The status of the shares, which are also frozen if this key is. A certified read leaves it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub status: Option<crate::registers::AssetStatus>,
 }
 
 impl From<Balance> for BalanceEntry {
     fn from(balance: Balance) -> Self {
-        Self { balance, decimals: Decimals(0), frozen_by: None, expires_ms: None }
+        Self { balance, decimals: Decimals(0), frozen_by: None, expires_ms: None, status: None }
     }
 }
 
@@ -116,7 +120,7 @@ pub struct Supply {
     #[serde(with = "decimal")]
     #[schema(value_type = schema::Total)]
     pub issued: u128,
-    /// The shares that were retired.
+    /// The shares that were retired by their owners, or withdrawn.
     #[serde(with = "decimal")]
     #[schema(value_type = schema::Total)]
     pub retired: u128,
@@ -360,6 +364,20 @@ pub struct SupplyAt {
     /// The shares.
     #[serde(flatten)]
     pub supply: Supply,
+}
+
+/// Who has taken the `retired` shares of a [`Supply`] out of circulation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Retirements {
+    /// The shares that their owners have retired.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub retired_by_owners: u128,
+    /// The shares that the authority of the class has withdrawn.
+    #[serde(with = "decimal")]
+    #[schema(value_type = schema::Total)]
+    pub withdrawn: u128,
 }
 
 /// A page of an account statement. Each page has the balances of the whole period.

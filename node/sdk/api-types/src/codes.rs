@@ -231,7 +231,7 @@ codes! {
             "Too few administrators of the class have signed its next version",
             "Sign with the keys that the current version names";
         ClassConserved = "CLASS_CONSERVED", 400,
-            "The parts of a split would have more of a conserved field than their parents",
+            "The parts of a split would have more of a conserved field or amount than their parents",
             "Lower the values of the parts, and give all parts the same parents";
         ClassExists = "CLASS_EXISTS", 409,
             "Another class has this name",
@@ -245,6 +245,9 @@ codes! {
         ClassMismatch = "CLASS_MISMATCH", 400,
             "The unique fields or the asset are not those of the class",
             "Correct the field that the message names";
+        ClassReceiver = "CLASS_RECEIVER", 409,
+            "The class limits its receivers, and one has not signed, or has no attestation in force",
+            "Let the receiver accept a hold or sign in a group, or have it admitted";
         ClassRequired = "CLASS_REQUIRED", 400,
             "The policy of the federation allows only assets of classes",
             "Name a class";
@@ -381,8 +384,8 @@ codes! {
             "A public key is not the base58 encoding of an ed25519 key",
             "Use a key that `cairn key new` or a driver generated";
         KeyName = "KEY_NAME", 400,
-            "A key in `asset.data` or `metadata` contains `.`, `$` or a null character",
-            "Rename the key";
+            "A name in data or metadata begins with `$cairn`. Before protocol 6: it begins with `$`, or contains `.` or a null character",
+            "Rename the member, or upgrade the protocol";
         KeyWeak = "KEY_WEAK", 400,
             "A public key is of small order: anyone can forge its signatures",
             "Generate another key";

@@ -81,7 +81,7 @@ pub use observer_status::{ObserverState, ObserverStatus, SourceState, SourceStat
 pub use operation::OperationName;
 #[doc(hidden)]
 pub use operation::operation_named;
-pub use page::{Explain, Page};
+pub use page::{Explain, Page, Unseen};
 pub use problem::Problem;
 pub use pruning::{HistoryHolders, PruningStatus};
 pub use receipts::{Fault, Proof, Recovery, Refusal, Verdict};

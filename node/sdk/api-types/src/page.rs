@@ -23,6 +23,69 @@ pub struct Page<T> {
     pub explain: Option<Explain>,
 }
 
+/// Why a filter could not judge some rows. The list or the count may then lack rows that had matched.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Unseen {
+    /// Their data or metadata is erased.
+    pub erased: bool,
+    /// A field that the filter needs is sealed.
+    pub sealed: bool,
+    /// A field that is declared as a time has another value.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub malformed: bool,
+}
+
+impl Unseen {
+    #[doc(hidden)]
+    pub fn new(erased: bool, sealed: bool, malformed: bool) -> Self {
+        Self { erased, sealed, malformed }
+    }
+
+    /// Whether there is such a row.
+    pub fn is_any(self) -> bool {
+        self.erased || self.sealed || self.malformed
+    }
+
+    /// The causes of both.
+    #[must_use]
+    pub fn or(self, other: Self) -> Self {
+        Self::new(
+            self.erased || other.erased,
+            self.sealed || other.sealed,
+            self.malformed || other.malformed,
+        )
+    }
+
+    /// The member `unseen` in the JSON of a page or a count.
+    #[doc(hidden)]
+    pub fn in_answer(text: &[u8]) -> Self {
+        #[derive(Deserialize)]
+        struct Answer {
+            unseen: Unseen,
+        }
+        // Few answers have the member, and a page can be large.
+        const NAME: &[u8] = br#""unseen""#;
+        let may_have_it = text.windows(NAME.len()).any(|window| window == NAME);
+        let answer = may_have_it.then(|| serde_json::from_slice::<Answer>(text).ok()).flatten();
+        answer.map(|answer| answer.unseen).unwrap_or_default()
+    }
+
+    /// A sentence for a person, without a period; `None` if no row is unseen.
+    #[doc(hidden)]
+    pub fn warning(self) -> Option<String> {
+        let causes =
+            [("erased", self.erased), ("sealed", self.sealed), ("malformed", self.malformed)];
+        let causes =
+            Vec::from_iter(causes.into_iter().filter_map(|(name, has)| has.then_some(name)));
+        causes.first()?;
+        let cause = causes.join(" or ");
+        Some(format!(
+            "this answer may be incomplete: the filter could not see some rows, whose fields are {cause}"
+        ))
+    }
+}
+
 /// How a query was executed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Explain {

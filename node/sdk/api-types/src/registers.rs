@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::{AssetClass, DecisionTime, Raw, erasures::Erased, schema};
+use crate::{Asset, AssetClass, DecisionTime, Holder, Raw, erasures::Erased, schema};
 
 /// What stops an asset or can happen to it, by the rules of its class. It follows from the state alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -90,6 +90,10 @@ pub struct AssetState {
     /// The frozen assets from which it was made, also through other parts. Their freezes do not stop it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub frozen_parents: Vec<FrozenParent>,
+    /// The assets from which it was made, and whose last shares an authority has withdrawn.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<schema::Id>)]
+    pub withdrawn_parents: Vec<TransactionId>,
     /// `true` if `frozen_parents` may lack some, because it has more than 256 ancestors, or one is pruned.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub parents_unchecked: bool,
@@ -97,6 +101,12 @@ pub struct AssetState {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<schema::Id>, nullable = false)]
     pub withdrawn_by: Option<TransactionId>,
+    /// `true` if its owners have retired its last shares, or if it is an attestation that its signers have revoked.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retired: bool,
+    /// `true` if it has no share left on this ledger, and may have some on another.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub moved_away: bool,
     /// The first moment at which it is expired, in Unix milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -116,6 +126,107 @@ pub struct AssetState {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<schema::PublicKey>)]
     pub written_by: Vec<String>,
+}
+
+impl AssetState {
+    /// Its status at a time, in Unix milliseconds.
+    pub fn status(&self, now_ms: u64) -> AssetStatus {
+        if self.withdrawn_by.is_some() {
+            AssetStatus::Withdrawn
+        } else if self.frozen_by.is_some() {
+            AssetStatus::Frozen
+        } else if !self.frozen_parents.is_empty() || !self.withdrawn_parents.is_empty() {
+            AssetStatus::Tainted
+        } else if self.retired || self.deleted {
+            AssetStatus::Retired
+        } else if self.expires_ms.is_some_and(|expires_ms| expires_ms <= now_ms) {
+            AssetStatus::Expired
+        } else if self.parents_unchecked {
+            AssetStatus::Unchecked
+        } else {
+            AssetStatus::InForce
+        }
+    }
+}
+
+/// Whether one can rely on an asset or an attestation. The first that applies counts: `withdrawn`, `frozen`, `tainted`
+/// (made from a frozen or withdrawn asset), `retired` (also revoked or deleted), `expired`, `unchecked` (not all that it
+/// was made from could be read), `in_force`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum AssetStatus {
+    /// An authority has withdrawn its last shares.
+    Withdrawn,
+    /// An authority has frozen it.
+    Frozen,
+    /// It was made from an asset that is frozen or withdrawn.
+    Tainted,
+    /// Its owners have retired its last shares, revoked the attestation, or deleted the record.
+    Retired,
+    /// Its time has passed.
+    Expired,
+    /// Nothing is against it.
+    InForce,
+    /// Nothing is known against it, but not all assets from which it was made could be read.
+    #[serde(other)]
+    Unchecked,
+}
+
+impl std::fmt::Display for AssetStatus {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Withdrawn => "withdrawn",
+            Self::Frozen => "frozen",
+            Self::Tainted => "tainted",
+            Self::Retired => "retired",
+            Self::Expired => "expired",
+            Self::InForce => "in force",
+            Self::Unchecked => "unchecked",
+        })
+    }
+}
+
+/// An asset that was made from another one, or from which that was made.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Relative {
+    /// The asset, with its `parents`.
+    pub asset: Asset,
+    /// Its status.
+    pub status: AssetStatus,
+    /// The reasons for that status, and its decimal places.
+    pub state: AssetState,
+    /// Its newest 100 unspent outputs.
+    pub holders: Vec<Holder>,
+    /// Whether those are all.
+    pub holders_complete: bool,
+    /// The key that its last handover names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::PublicKey>, nullable = false)]
+    pub custodian: Option<PublicKey>,
+}
+
+#[doc(hidden)]
+impl Relative {
+    /// An asset without holders.
+    pub fn new(asset: Asset, status: AssetStatus, state: AssetState) -> Self {
+        Self { asset, status, state, holders: Vec::new(), holders_complete: true, custodian: None }
+    }
+}
+
+/// Whether the attestations of a class with `admits` admit a key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Admissions {
+    /// The newest attestation that is in force; null if the key is not admitted.
+    #[schema(value_type = Option<schema::Id>)]
+    pub admitted_by: Option<TransactionId>,
+    /// The number of the attestations about the key. The next one takes this number and 1.
+    pub number: u32,
+    /// The height at which this is valid.
+    #[schema(value_type = u64)]
+    pub as_of: Height,
 }
 
 /// A frozen asset from which another was made.

@@ -112,7 +112,7 @@ impl AccountsAt {
     pub fn supply(&self, asset: &TransactionId) -> Result<Option<Supply>, StoreError> {
         let Some(number) = number_of(&self.table, &asset.0)? else { return Ok(None) };
         let totals = self.totals(number)?;
-        Ok(totals.map(|Totals { issued, retired, moved_out, moved_in, home, holders }| {
+        Ok(totals.map(|Totals { issued, retired, moved_out, moved_in, home, holders, .. }| {
             let [issued, retired, moved_out, moved_in] =
                 [issued, retired, moved_out, moved_in].map(i128::unsigned_abs);
             let circulating = issued + moved_in - retired - moved_out;
@@ -127,6 +127,12 @@ impl AccountsAt {
                 holders,
             }
         }))
+    }
+
+    /// The part of an asset's retired shares that its authority has withdrawn.
+    pub fn withdrawn(&self, asset: &TransactionId) -> Result<u128, StoreError> {
+        let Some(number) = number_of(&self.table, &asset.0)? else { return Ok(0) };
+        Ok(self.totals(number)?.map_or(0, |totals| totals.withdrawn.unsigned_abs()))
     }
 
     /// The unspent escrows of which a key is the sender or the receiver, the oldest first.

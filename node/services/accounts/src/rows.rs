@@ -14,7 +14,7 @@ use crate::roster::MEMBERS;
 
 /// The version of all keys and values, of their meaning, and of the options with which the tree was created. An index
 /// with another version is rebuilt.
-pub(crate) const FORMAT: u8 = 4;
+pub(crate) const FORMAT: u8 = 5;
 
 /// The first byte of a key. Keys and assets are named by their numbers, except in the rows of escrows and in [`Owners`].
 #[derive(Clone, Copy)]
@@ -195,6 +195,8 @@ pub(crate) struct Effect {
 pub(crate) struct Totals {
     pub(crate) issued: i128,
     pub(crate) retired: i128,
+    /// The part of `retired` that an authority has withdrawn.
+    pub(crate) withdrawn: i128,
     pub(crate) moved_out: i128,
     pub(crate) moved_in: i128,
     pub(crate) home: Option<AssetHome>,
@@ -238,7 +240,7 @@ structs! {
     Owners { keys, signatures, receiver }
     Shares { owners, amount }
     AssetHome { chain_id, asset_id }
-    Totals { issued, retired, moved_out, moved_in, home, holders }
+    Totals { issued, retired, withdrawn, moved_out, moved_in, home, holders }
     Amounts { own, joint, escrow_in, escrow_out }
     Reference { transaction_id, output_index }
     OpenEscrow { output, asset_id, home, amount, sender, receiver, until_ms }

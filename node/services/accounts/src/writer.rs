@@ -111,6 +111,9 @@ pub(crate) fn post(table: &Table, prepared: PreparedPosting) -> Result<()> {
             }
         }
         totals.retired += i128::from(posting.retired);
+        if posting.act.is_some() {
+            totals.withdrawn += i128::from(posting.retired);
+        }
         totals.moved_out += i128::from(posting.locked);
         Ok(Totals { home, ..totals })
     })?;

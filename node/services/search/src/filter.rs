@@ -25,7 +25,7 @@
 //!   Strings are compared by code points. Values of different types are never equal, and none is
 //!   less than the other.
 //! * Where the schema of the selected class has `"format": "decimal"`, strings and literals are compared as exact
-//!   numbers.
+//!   numbers. Where it has `"format": "date-time"`, they are compared as times: see `times`.
 //! * `^=` compares the beginning of a string. `<`, `<=`, `>`, `>=` and `^=` accept strings of at
 //!   most [`ORDER_BYTES_MAX`] bytes.
 //! * `exists` holds for any value except `null`. An object counts as a value, an empty array does
@@ -40,13 +40,17 @@ mod parser;
 mod path;
 #[cfg(test)]
 mod tests;
+mod times;
+mod unseen;
 
 use cairn_ledger::class::Class;
 
 pub use self::path::Path;
 pub(crate) use self::{
     comparison::{Comparison, Inequality, Limit, Scalar, decimal_as_double, number_as_double},
-    path::{Root, RowContent},
+    path::{Root, RowContent, StringType},
+    times::Instant,
+    unseen::{ERASED_MARKER, SEALED_MARKER, UnseenFilters},
 };
 use crate::{Collection, order::KEY_BYTES_MAX};
 
@@ -144,24 +148,30 @@ impl Filter {
 }
 
 impl Condition {
-    /// Where the class declares a path as decimal, makes the comparisons at that path compare exact numbers.
-    pub(super) fn compare_decimals(&mut self, class: &Class) {
+    /// Makes the comparisons of strings compare exact numbers or times, where the class declares those.
+    pub(super) fn apply_types(&mut self, class: Option<&Class>) {
         match self {
             Self::Any(conditions) | Self::All(conditions) => {
                 for condition in conditions {
-                    condition.compare_decimals(class);
+                    condition.apply_types(class);
                 }
             }
-            Self::Not(condition) => condition.compare_decimals(class),
+            Self::Not(condition) => condition.apply_types(class),
             Self::Exists(_) | Self::HasNumber { .. } => {}
-            Self::Compare(path, comparison) => {
-                if path.is_decimal_in(class)
-                    && let Some(decimal) = comparison.to_decimal()
-                {
-                    path.is_decimal = true;
-                    *comparison = decimal;
+            Self::Compare(path, comparison) => match path.type_in(class) {
+                StringType::Decimal => {
+                    if let Some(decimal) = comparison.to_decimal() {
+                        path.strings = StringType::Decimal;
+                        *comparison = decimal;
+                    }
                 }
-            }
+                declared => {
+                    let is_declared = declared == StringType::Time;
+                    if let Some(of_times) = times::compare(path, comparison, is_declared) {
+                        *self = of_times;
+                    }
+                }
+            },
         }
     }
 

@@ -16,7 +16,7 @@
 
 use std::{path::Path as FilePath, sync::Arc, time::Duration};
 
-use cairn_api_types::SearchOff;
+use cairn_api_types::{SearchOff, Unseen};
 use cairn_ledger::{block::Place, ids::Height};
 use cairn_query::At;
 use cairn_store::{Findings, StoreError, StoreReader, paged::ResumePoint};
@@ -38,10 +38,10 @@ mod text;
 mod transaction;
 mod words;
 
-use filter::Condition;
 pub use filter::{
     COMPARISONS_MAX, FILTER_BYTES_MAX, Filter, FilterError, NESTING_MAX, ORDER_BYTES_MAX, Path,
 };
+use filter::{Condition, UnseenFilters};
 pub use index::remove_index;
 use index::{Index, Options};
 pub use label::{IdPrefix, Label};
@@ -268,6 +268,35 @@ impl Search {
         Ok(At { height, found: page })
     }
 
+    /// Whether the filter of a selection cannot judge some rows, because a field that it needs is erased or sealed.
+    /// `page` is the result of [`Search::select`], or `None` after [`Search::count`]. For the outputs of an owner or an
+    /// asset, it covers only that page. Blocks the thread.
+    pub fn unseen(
+        &self,
+        selection: &Selection,
+        page: Option<&Page>,
+    ) -> Result<Unseen, SearchError> {
+        let read = page.map(|page| page.unseen).unwrap_or_default();
+        let filters = selection.filter.as_ref().and_then(UnseenFilters::of);
+        let Some(filters) = filters.filter(|_| selection.needs_index()) else { return Ok(read) };
+        if let Some(index) = self.index()?
+            && !index.has_any(&*index.snapshot()?, &filters.markers)?
+        {
+            return Ok(read);
+        }
+        let finds_any = |filter: Filter| match self.find_first_row(filter, selection) {
+            Ok(page) => Ok(!page.rows.is_empty()),
+            // So many rows have hidden values that one of them is taken to be unseen.
+            Err(SearchError::TooMuch(_)) => Ok(true),
+            Err(error) => Err(error),
+        };
+        Ok(Unseen::new(
+            read.erased || finds_any(filters.erased)?,
+            read.sealed || finds_any(filters.sealed)?,
+            read.malformed || finds_any(filters.malformed)?,
+        ))
+    }
+
     /// Advice for a selection with a path such as `asset.data.colour`, if only `asset.colour` exists. Users copy the
     /// longer form from refusals. Data may have a member `data`, so only a search can show the mistake. Blocks the
     /// thread.
@@ -362,10 +391,14 @@ impl Search {
         }
     }
 
-    /// A page of at most one row that has a value at `path`. It ignores the filter, order and start of `selection`.
     fn find_first_row_with(&self, path: &Path, selection: &Selection) -> Result<Page, SearchError> {
+        self.find_first_row(Filter { condition: Condition::Exists(path.clone()) }, selection)
+    }
+
+    /// A page of at most one row that matches `filter`. It ignores the filter, order and start of `selection`.
+    fn find_first_row(&self, filter: Filter, selection: &Selection) -> Result<Page, SearchError> {
         let first_row = Selection {
-            filter: Some(Filter { condition: Condition::Exists(path.clone()) }),
+            filter: Some(filter),
             sort: SortBy::Chain,
             after: None,
             most: 1,

@@ -69,7 +69,12 @@ pub(super) fn find_page(
     let next = if has_more { rows.last().map(|last| last.position.page_token()) } else { None };
     let steps = vec!["every transaction of the chain is read".to_owned()];
     let explanation = Explanation { index: "chain", steps, examined };
-    Ok(Page { rows: rows.into_iter().map(|entry| entry.row).collect(), next, explanation })
+    Ok(Page {
+        rows: rows.into_iter().map(|entry| entry.row).collect(),
+        next,
+        unseen: Default::default(),
+        explanation,
+    })
 }
 
 /// Visits every committed transaction up to a height, in the order of the chain.

@@ -15,7 +15,7 @@ use cairn_store::OutputPlace;
 
 use crate::{
     PageToken, Row, SearchError, SortBy,
-    filter::{Path, RowContent, decimal_as_double, number_as_double},
+    filter::{Path, RowContent, number_as_double},
 };
 
 /// Only this many bytes of a string are used for sorting.
@@ -40,9 +40,7 @@ impl SortKey {
         let Value::String(text) = first else {
             return number_as_double(first).map_or(Self::None, Self::Number);
         };
-        if path.is_decimal
-            && let Some(number) = decimal_as_double(text)
-        {
+        if let Some(number) = path.strings.as_double(text) {
             return Self::Number(number);
         }
         Self::Text(sort_prefix(text).to_owned())

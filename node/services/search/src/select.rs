@@ -18,7 +18,8 @@ use cairn_store::{StoreReader, paged::ReadScope};
 
 use self::reader::RowReader;
 use crate::{
-    Page, SearchError, Selection, SortBy, index::Index, newest::NewestBlocks, order::Position,
+    Page, SearchError, Selection, SortBy, filter::UnseenFilters, index::Index,
+    newest::NewestBlocks, order::Position,
 };
 
 /// The number of transactions that may be read for one page. It is checked only between batches of candidates, so a
@@ -50,7 +51,8 @@ pub(super) fn find_page(
         unindexed = newest.candidates(selection.rows);
     }
 
-    let mut reader = RowReader::new(store, selection, after, height);
+    let mut reader = RowReader::new(store, selection, after.clone(), height);
+    reader.unseen_filters = selection.filter.as_ref().and_then(UnseenFilters::of);
     let mut rows = if selection.most == 0 {
         Vec::new()
     } else if let (Some(index), Some(snapshot)) = (index, snapshot) {
@@ -67,7 +69,16 @@ pub(super) fn find_page(
     // `walk` ends a page early if few outputs match. The next page then continues at `ended_at`.
     let end =
         if has_more { rows.last().map(|last| &last.position) } else { reader.ended_at.as_ref() };
-    let next = end.map(Position::page_token);
+    let end = end.cloned();
+    let next = end.as_ref().map(Position::page_token);
+    // How far a walk reads beyond its page differs between nodes, which must agree on a certified answer.
+    let is_walk = index.is_none() && selection.sort == SortBy::Chain;
+    let order = selection.order();
+    let unseen = reader.take_unseen(|position| {
+        let is_in_page = after.as_ref().is_none_or(|after| order.compare(position, after).is_gt())
+            && end.as_ref().is_none_or(|end| order.compare(position, end).is_le());
+        !is_walk || is_in_page
+    })?;
     let mut rows: Vec<_> = rows.into_iter().map(|entry| entry.row).collect();
     // With a condition on `spent`, the spenders are known already.
     if selection.spent.is_none() {
@@ -75,7 +86,7 @@ pub(super) fn find_page(
     }
     let mut explanation = reader.explanation;
     explanation.steps.push(format!("{} transactions were read", explanation.examined));
-    Ok(At { height, found: Page { rows, next, explanation } })
+    Ok(At { height, found: Page { rows, next, unseen, explanation } })
 }
 
 /// The number of rows. It reads a transaction only if the index cannot say whether it matches.

@@ -2,6 +2,7 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
+use cairn_api_types::Unseen;
 use cairn_ledger::{
     block::Place,
     class::Class,
@@ -95,14 +96,14 @@ impl Selection {
         }
     }
 
-    /// Makes filter and order compare the strings of a field as numbers, if the schema of `class` has
-    /// `"format": "decimal"` for that field.
-    pub fn compare_decimals(&mut self, class: &Class) {
+    /// Makes filter and order compare the strings of a field as numbers or as times, if the schema of `class` has the
+    /// `format` `decimal` or `date-time` for that field. A range up to a time with an offset needs no class.
+    pub fn apply_types(&mut self, class: Option<&Class>) {
         if let Some(filter) = &mut self.filter {
-            filter.condition.compare_decimals(class);
+            filter.condition.apply_types(class);
         }
         if let SortBy::Field(path) = &mut self.sort {
-            path.is_decimal = path.is_decimal_in(class);
+            path.strings = path.type_in(class);
         }
     }
 
@@ -198,6 +199,8 @@ pub struct Page {
     pub rows: Vec<Row>,
     /// The start of the next page, if there may be one.
     pub next: Option<PageToken>,
+    /// The causes for which the filter could not judge rows that were read. [`crate::Search::unseen`] adds the others.
+    pub(crate) unseen: Unseen,
     /// The index that was used, and the work that the page took.
     pub explanation: Explanation,
 }

@@ -2,7 +2,7 @@
 //!
 //! Its *terms* are the members of `metadata.$cairn`, which the ledger interprets. Its *origin* is the kind, class and
 //! issuers of its asset. Parts that nobody can usefully search, such as the salt and the content of sealed fields, are
-//! removed when it is parsed.
+//! removed when it is parsed. Erased data and sealed fields get a marker: see `filter/unseen.rs`.
 
 use std::sync::Arc;
 
@@ -19,7 +19,12 @@ use cairn_query::{
     origin::{origin_of, register_terms_in, terms_in},
 };
 
-use crate::{Collection, skim::skim, text::TextQuery};
+use crate::{
+    Collection,
+    filter::{ERASED_MARKER, SEALED_MARKER},
+    skim::skim,
+    text::TextQuery,
+};
 
 /// A committed transaction, parsed as JSON, without its salt, its binary proofs, and the content of its sealed fields
 /// and of its move.
@@ -53,10 +58,15 @@ impl<'a> Transaction<'a> {
             remove_salt(metadata);
             clear_envelopes(metadata);
         }
-        if let Some(asset) = member_mut(&mut json, "asset") {
-            clear_envelopes(asset);
+        if let Some(data) =
+            member_mut(&mut json, "asset").and_then(|asset| member_mut(asset, "data"))
+        {
+            clear_envelopes(data);
         }
         let terms = terms_in(json.get("metadata"));
+        if json.get("erased").is_some() {
+            mark_erased(&mut json, &terms);
+        }
         let has_classes = match terms.declares {
             Some(Declares::Delivery) => json.get("asset")?.get("data")?.get("classes").is_some(),
             Some(Declares::Class) => true,
@@ -116,7 +126,7 @@ impl<'a> Transaction<'a> {
         self.revision().is_some()
     }
 
-    /// The data that it gives its asset, as a CREATE or a later revision. A deletion and an erased revision give `null`.
+    /// The data that it gives its asset, as a CREATE or a later revision. A deletion gives `null`.
     pub(super) fn own_data(&self) -> Option<&Value<'a>> {
         if let Some(data) = self.created_data() {
             return Some(data);
@@ -220,15 +230,32 @@ fn clear_move_terms(metadata: &mut Value<'_>) {
     }
 }
 
-/// Replaces sealed fields by empty objects, so that a filter finds only that they exist. Arrays are not entered,
+/// Puts the marker where an erased form has lost its data and metadata.
+fn mark_erased(json: &mut Value<'_>, terms: &Terms) {
+    let marker = || (ERASED_MARKER.into(), Value::Bool(true));
+    if let Some(data) = member_mut(json, "asset").and_then(|asset| member_mut(asset, "data")) {
+        *data = Value::Object(vec![marker()]);
+    }
+    let has_document =
+        register_terms_in(json.get("metadata")).revision.is_some() && terms.retire.is_none();
+    let Some(metadata) = member_mut(json, "metadata") else { return };
+    let mut members = metadata.as_object().unwrap_or_default().to_vec();
+    members.push(marker());
+    if has_document {
+        members.push((DOCUMENT.into(), Value::Object(vec![marker()])));
+    }
+    *metadata = Value::Object(members);
+}
+
+/// Replaces the content of sealed fields by the marker, so that a filter finds only that they exist. Arrays are not entered,
 /// because a field inside an array cannot be sealed (`docs/reference/sealing.md`).
 fn clear_envelopes(value: &mut Value<'_>) {
-    let is_envelope = value.get("sealed").and_then(Value::as_str) == Some("cairn/1");
     let Value::Object(members) = value else { return };
-    if is_envelope {
-        members.clear();
-    }
     for (_, member) in members {
-        clear_envelopes(member);
+        if member.get("sealed").and_then(Value::as_str) == Some("cairn/1") {
+            *member = Value::Object(vec![(SEALED_MARKER.into(), Value::Bool(true))]);
+        } else {
+            clear_envelopes(member);
+        }
     }
 }

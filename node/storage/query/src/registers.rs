@@ -156,6 +156,18 @@ impl Query {
         standing.as_of = as_of;
         standing.class = self.class_reference(asset)?;
         let Some(class) = &standing.class else { return Ok(standing) };
+        if self.history().rules().withdraws_attestations()
+            && let Some(rules) =
+                self.in_registry(|registry, view| registry.rules_of_attestation(view, asset))?
+        {
+            // Of the rules of its class, only these apply to an attestation.
+            standing.rules.one_share = true;
+            standing.rules.expires_field.clone_from(&rules.expires_field);
+            standing.rules.authority.clone_from(&rules.authority);
+            if let Some(authority) = &mut standing.rules.authority {
+                authority.may.retain(|power| *power == Power::Withdraw);
+            }
+        }
         if standing.rules.records
             && let Some(last) = self.last_series_entry(Series::Acceptances(asset), as_of)?
         {

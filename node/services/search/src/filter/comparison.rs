@@ -1,11 +1,13 @@
 //! Compares one JSON value with the literal of a filter.
 //!
-//! The index holds numbers as doubles. Two kinds of literals need more precision, and have variants of their own:
-//! *long* whole numbers, and *decimals*, which are strings in a field that a class declares as decimal.
+//! The index holds numbers as doubles. Three kinds of literals need more precision, and have variants of their own:
+//! *long* whole numbers, times, and *decimals*, which are strings in a field that a class declares as decimal.
 
 use std::cmp::Ordering;
 
 use cairn_ledger::{class::Number, json::Value};
+
+use super::Instant;
 
 /// An operator with its literal.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,6 +28,15 @@ pub(crate) enum Comparison {
         number: Number,
         /// The nearest double, which is all that the index has of a decimal.
         nearest: f64,
+    },
+    /// Compares strings that are times.
+    Time {
+        /// `None` for `=`.
+        inequality: Option<Inequality>,
+        /// Nanoseconds since 1970.
+        nanos: i128,
+        /// The comparison for all other values.
+        otherwise: Box<Comparison>,
     },
 }
 
@@ -75,7 +86,9 @@ impl Comparison {
                 (Some(*inequality), number.to_string())
             }
             Self::Long { inequality, number } => (*inequality, number.digits.clone()),
-            Self::Equals(_) | Self::StartsWith(_) | Self::Decimal { .. } => return None,
+            Self::Equals(_) | Self::StartsWith(_) | Self::Decimal { .. } | Self::Time { .. } => {
+                return None;
+            }
         };
         let number = Number::parse(&text)?;
         let nearest = decimal_as_double(&text)?;
@@ -118,6 +131,13 @@ impl Comparison {
                 match inequality {
                     Some(inequality) => inequality.holds(&exact, number),
                     None => exact == *number,
+                }
+            }
+            Self::Time { inequality, nanos, otherwise } => {
+                match (value.as_str().and_then(Instant::parse), inequality) {
+                    (Some(time), Some(inequality)) => inequality.holds(&time.nanos, nanos),
+                    (Some(time), None) => time.nanos == *nanos,
+                    (None, _) => otherwise.holds(value),
                 }
             }
         }

@@ -163,7 +163,7 @@ impl<'t> Parser<'t> {
         while self.eat(".") {
             keys.push(self.parse_key()?);
         }
-        Ok(Path { root, keys, is_decimal: false })
+        Ok(Path { root, keys, strings: super::StringType::Text })
     }
 
     fn parse_key(&mut self) -> Result<String, FilterError> {

@@ -4,15 +4,34 @@ use std::fmt;
 
 use cairn_ledger::{class::Class, json::Value};
 
-use super::{FilterError, parser};
+use super::{FilterError, Instant, decimal_as_double, parser};
 
 /// The path of a field: `asset` or `metadata`, then keys.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Path {
     pub(crate) root: Root,
     pub(crate) keys: Vec<String>,
-    /// Whether its strings are decimal numbers. Only a class says so: see [`crate::Selection::compare_decimals`].
-    pub(crate) is_decimal: bool,
+    /// See [`crate::Selection::apply_types`].
+    pub(crate) strings: StringType,
+}
+
+/// What the strings at a path are compared as.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum StringType {
+    Text,
+    Decimal,
+    Time,
+}
+
+impl StringType {
+    /// The double by which the index has a string of this type; `None` for text, and for a string of another type.
+    pub(crate) fn as_double(self, text: &str) -> Option<f64> {
+        match self {
+            Self::Text => None,
+            Self::Decimal => decimal_as_double(text),
+            Self::Time => Instant::parse(text).map(Instant::as_double),
+        }
+    }
 }
 
 /// The first part of a path.
@@ -42,7 +61,7 @@ impl Path {
 
     /// The path of a field in the data of an asset.
     pub fn in_data(keys: Vec<String>) -> Self {
-        Self { root: Root::Asset, keys, is_decimal: false }
+        Self { root: Root::Asset, keys, strings: StringType::Text }
     }
 
     /// `asset.a` for `asset.data.a`, and `None` for other paths. `asset` already stands for the asset's data, so the
@@ -55,13 +74,17 @@ impl Path {
         Some(Self::in_data(rest.to_vec()))
     }
 
-    /// Whether the schema of a class has `"format": "decimal"` at this path.
-    pub(crate) fn is_decimal_in(&self, class: &Class) -> bool {
-        let schema = match self.root {
-            Root::Asset => &class.data_schema,
-            Root::Metadata => &class.metadata_schema,
-        };
-        schema.as_ref().is_some_and(|schema| schema.declares_decimal(&self.keys))
+    /// The type that the schema of a class declares at this path by a `format`.
+    pub(crate) fn type_in(&self, class: Option<&Class>) -> StringType {
+        let schema = class.and_then(|class| match self.root {
+            Root::Asset => class.data_schema.as_ref(),
+            Root::Metadata => class.metadata_schema.as_ref(),
+        });
+        match schema {
+            Some(schema) if schema.declares_decimal(&self.keys) => StringType::Decimal,
+            Some(schema) if schema.declares_time(&self.keys) => StringType::Time,
+            Some(_) | None => StringType::Text,
+        }
     }
 
     /// The values that a row has at this path, in order.

@@ -18,7 +18,7 @@ use super::{
     ranges::RangeCheck,
     terms,
 };
-use crate::{Label, Rows, Selection, SortBy, order::Position};
+use crate::{Label, Path, Rows, Selection, SortBy, order::Position};
 
 /// The result of [`Index::count_matches`].
 pub(crate) struct MatchCount {
@@ -116,6 +116,13 @@ impl Index {
                 self.find_with_clause(snapshot, selection, (Occur::MustNot, certain_query), most)?;
             Ok(MatchCount { certain: certain.matched, doubtful: doubtful.documents })
         })
+    }
+
+    /// Whether any document may have a value at one of these paths.
+    pub(crate) fn has_any(&self, snapshot: &Snapshot, paths: &[Path]) -> Result<bool, StoreError> {
+        let terms = paths.iter().map(|path| terms::exists_term(&terms::hash_path(path)));
+        let terms = Vec::from_iter(terms);
+        self.run_search(|| Ok(self.query_builder(snapshot).count_all(&terms)? > 0))
     }
 
     /// Describes how the parts of a selection are looked up.

@@ -9,7 +9,7 @@
 use std::{collections::HashMap, sync::LazyLock};
 
 use super::terms::{PathHash, hash_path};
-use crate::Path;
+use crate::{Path, filter::StringType};
 
 /// Maximum number of columns.
 const COLUMNS_MAX: usize = 256;
@@ -89,10 +89,10 @@ impl ColumnMap {
         self.0.keys()
     }
 
-    /// The column in which the values of a path are compared. For a decimal path, that is its column of decimals.
+    /// The column in which the values of a path are compared.
     pub(super) fn column_name(&self, path: &Path) -> Option<&'static str> {
         let column = self.0.get(&hash_path(path))?;
-        Some(if path.is_decimal { column.decimal_name() } else { column.name() })
+        Some(column.name_for(path.strings))
     }
 }
 
@@ -102,10 +102,15 @@ impl Column {
         &NAMES[self.0]
     }
 
-    /// The name of a second column, which has the path's decimal strings as numbers.
-    pub(super) fn decimal_name(self) -> &'static str {
-        static NAMES: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names_with_prefix('d'));
-        &NAMES[self.0]
+    /// Two further columns have the path's decimal strings and its times as numbers.
+    pub(super) fn name_for(self, strings: StringType) -> &'static str {
+        static DECIMALS: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names_with_prefix('d'));
+        static TIMES: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names_with_prefix('t'));
+        match strings {
+            StringType::Text => self.name(),
+            StringType::Decimal => &DECIMALS[self.0],
+            StringType::Time => &TIMES[self.0],
+        }
     }
 }
 

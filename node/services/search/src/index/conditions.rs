@@ -22,13 +22,13 @@ use super::{
     ranges::{PathRange, RangeCheck, ValueRange},
     schema::{Fields, column_path},
     terms::{
-        PathHash, TermHash, decimal_term, equals_term, exists_term, hash_path, irregular_term,
-        label_term, number_term,
+        PathHash, TermHash, equals_term, exists_term, hash_path, irregular_term, label_term,
+        number_term, typed_term,
     },
 };
 use crate::{
     Label,
-    filter::{Comparison, Condition, Inequality, Limit, Path, Scalar},
+    filter::{Comparison, Condition, Inequality, Limit, Path, Scalar, StringType},
 };
 
 /// The fields in `metadata.$cairn` whose small numbers most documents have. A search for a number would read them all
@@ -184,29 +184,35 @@ impl QueryBuilder<'_> {
         }
     }
 
-    /// The documents that are irregular at a path; `None` if there are none. At a decimal path, those are all that have
-    /// a value there, except the ones whose values are all in its column of decimals.
+    /// The documents that are irregular at a path; `None` if there are none. At a path of decimals or times, those are
+    /// all that have a value there, except the ones whose values are all in its column for that type.
     pub(super) fn irregular_query(&self, path: &Path) -> tantivy::Result<Option<Box<dyn Query>>> {
         if self.count_irregular(path)? == 0 {
             return Ok(None);
         }
         let path_hash = hash_path(path);
-        if !path.is_decimal {
+        if path.strings == StringType::Text {
             return Ok(Some(self.fields.term_query(irregular_term(&path_hash))));
         }
         Ok(Some(all_of(vec![
             (Occur::Must, self.fields.term_query(exists_term(&path_hash))),
-            (Occur::MustNot, self.fields.term_query(decimal_term(&path_hash))),
+            (Occur::MustNot, self.fields.term_query(typed_term(&path_hash, path.strings))),
         ])))
     }
 
     /// The number of documents with a term. Those that a purge has deleted count until their segment is rewritten.
     pub(super) fn count(&self, term: TermHash) -> tantivy::Result<u64> {
-        let term = Term::from_field_bytes(self.fields.terms, &term);
+        self.count_all(&[term])
+    }
+
+    /// The sum of [`Self::count`] over several terms.
+    pub(super) fn count_all(&self, terms: &[TermHash]) -> tantivy::Result<u64> {
+        let terms = terms.iter().map(|term| Term::from_field_bytes(self.fields.terms, term));
+        let terms = Vec::from_iter(terms);
         if self.is_paged {
-            return count_in_batches(self.searcher, &[&term]);
+            return count_in_batches(self.searcher, &Vec::from_iter(&terms));
         }
-        self.searcher.doc_freq(&term)
+        terms.iter().map(|term| self.searcher.doc_freq(term)).sum()
     }
 
     /// Adds one line for each comparison, which says how it is looked up.
@@ -245,7 +251,10 @@ impl QueryBuilder<'_> {
                     self.count(equals_term(&hash_path(path), &Scalar::Number(number.nearest)))?;
                 format!("{path} against a long number: {count} documents must be read")
             }
-            Comparison::Range(..) | Comparison::StartsWith(_) | Comparison::Decimal { .. } => {
+            Comparison::Range(..)
+            | Comparison::StartsWith(_)
+            | Comparison::Decimal { .. }
+            | Comparison::Time { .. } => {
                 let count = self.count_irregular(path)?;
                 let how = match self.columns.column_name(path) {
                     Some(_) => "by its column",
@@ -373,6 +382,22 @@ impl QueryBuilder<'_> {
                 let same_double = self.column_query(path, ValueRange::exactly(*nearest));
                 self.rounded_queries(path, *inequality, *nearest, same_double)
             }
+            Comparison::Time { inequality, nanos, otherwise } => {
+                let nearest = *nanos as f64;
+                let mut doubtful = vec![self.column_query(path, ValueRange::exactly(nearest))];
+                let as_text = Path { strings: StringType::Text, ..path.clone() };
+                doubtful.extend(self.irregular_query(&as_text)?);
+                // Of the many documents that can have other values, such as an empty string, few need to be read.
+                if let Some(untyped) = self.irregular_query(path)? {
+                    let as_text = self.comparison_queries(&as_text, otherwise)?;
+                    let may_match = as_text.into_query(Certainty::Possible);
+                    doubtful.push(all_of(vec![(Occur::Must, untyped), (Occur::Must, may_match)]));
+                }
+                Ok(ComparisonQueries {
+                    certain: self.beyond_query(path, *inequality, nearest),
+                    doubtful: Some(Box::new(BooleanQuery::union(doubtful))),
+                })
+            }
         }
     }
 
@@ -385,24 +410,30 @@ impl QueryBuilder<'_> {
         nearest: f64,
         same_double: Box<dyn Query>,
     ) -> tantivy::Result<ComparisonQueries> {
-        let limit = Limit::Number(nearest);
-        let certain: Box<dyn Query> = match inequality {
-            None => Box::new(EmptyQuery),
-            Some(Inequality::Less | Inequality::LessOrEqual) => {
-                self.column_query(path, ValueRange::new(Inequality::Less, &limit))
-            }
-            Some(Inequality::Greater | Inequality::GreaterOrEqual) => {
-                self.column_query(path, ValueRange::new(Inequality::Greater, &limit))
-            }
-        };
+        let certain = self.beyond_query(path, inequality, nearest);
         let mut doubtful: Vec<Box<dyn Query>> = Vec::new();
         // The irregular documents must be read whenever the column is used: for an inequality, and for `=` with a
         // decimal string. `=` with a number uses the number's term, which irregular documents have too.
-        if inequality.is_some() || path.is_decimal {
+        if inequality.is_some() || path.strings != StringType::Text {
             doubtful.extend(self.irregular_query(path)?);
         }
         doubtful.push(same_double);
         Ok(ComparisonQueries { certain, doubtful: Some(Box::new(BooleanQuery::union(doubtful))) })
+    }
+
+    /// The documents whose doubles satisfy an inequality, however they were rounded.
+    fn beyond_query(
+        &self,
+        path: &Path,
+        inequality: Option<Inequality>,
+        nearest: f64,
+    ) -> Box<dyn Query> {
+        let strict = match inequality {
+            None => return Box::new(EmptyQuery),
+            Some(Inequality::Less | Inequality::LessOrEqual) => Inequality::Less,
+            Some(Inequality::Greater | Inequality::GreaterOrEqual) => Inequality::Greater,
+        };
+        self.column_query(path, ValueRange::new(strict, &Limit::Number(nearest)))
     }
 
     fn range_queries(&self, path: &Path, range: ValueRange) -> tantivy::Result<ComparisonQueries> {
@@ -441,12 +472,12 @@ impl QueryBuilder<'_> {
     /// The number of documents that [`Self::irregular_query`] finds, counted as in [`Self::count`].
     fn count_irregular(&self, path: &Path) -> tantivy::Result<u64> {
         let path_hash = hash_path(path);
-        if !path.is_decimal {
+        if path.strings == StringType::Text {
             return self.count(irregular_term(&path_hash));
         }
         let with_value = self.count(exists_term(&path_hash))?;
-        let with_decimals = self.count(decimal_term(&path_hash))?;
-        Ok(with_value.saturating_sub(with_decimals))
+        let typed = self.count(typed_term(&path_hash, path.strings))?;
+        Ok(with_value.saturating_sub(typed))
     }
 }
 

@@ -11,18 +11,21 @@ use cairn_ledger::json::Value;
 use super::{
     columns::{Column, Columns},
     terms::{
-        PathHash, TermHash, decimal_term, equals_term, equals_text_term, exists_term, hash_child,
-        hash_root, irregular_term, number_term,
+        PathHash, TermHash, equals_term, equals_text_term, exists_term, hash_child, hash_root,
+        irregular_term, number_term, typed_term,
     },
     writer::FieldValue,
 };
 use crate::{
-    filter::{Root, Scalar, decimal_as_double, number_as_double},
+    filter::{Root, Scalar, StringType, number_as_double},
     order::sort_prefix,
 };
 
 /// Clients choose the paths, so a larger cache is emptied after the document.
 const CACHE_BYTES_MAX: usize = 256 * 1024;
+
+/// The types of strings that have columns of numbers.
+const TYPES: [StringType; 2] = [StringType::Decimal, StringType::Time];
 
 /// An index into [`PathCollector::nodes`].
 type NodeId = usize;
@@ -36,8 +39,8 @@ pub(super) struct PathCollector {
     visited: Vec<NodeId>,
     /// The numbers and strings of the document.
     values: Vec<NodeValue>,
-    /// The strings of the document that are decimal numbers, as doubles.
-    decimals: Vec<NodeValue>,
+    /// The strings of the document that are decimal numbers or times, as doubles.
+    typed: Vec<(StringType, NodeValue)>,
     /// The path `metadata.$cairn.idempotency`.
     idempotency: PathHash,
 }
@@ -46,7 +49,8 @@ struct PathNode {
     hash: PathHash,
     exists_term: TermHash,
     irregular_term: TermHash,
-    decimal_term: TermHash,
+    /// One for each of [`TYPES`].
+    typed_terms: [TermHash; TYPES.len()],
     /// False at and below `metadata.$cairn.idempotency`, whose random values nobody sorts by.
     may_have_column: bool,
     children: HashMap<Box<str>, NodeId>,
@@ -66,8 +70,8 @@ struct ValueKinds {
     has_texts: bool,
     /// Whether the first value is neither a number nor a string.
     starts_with_other: bool,
-    /// Whether any value is no decimal string.
-    has_non_decimal: bool,
+    /// For each of [`TYPES`], whether any value is no such string.
+    has_untyped: [bool; TYPES.len()],
 }
 
 impl PathCollector {
@@ -79,7 +83,7 @@ impl PathCollector {
             cache_bytes: 0,
             visited: Vec::new(),
             values: Vec::new(),
-            decimals: Vec::new(),
+            typed: Vec::new(),
             idempotency: hash_child(&hash_child(&metadata, "$cairn"), "idempotency"),
         }
     }
@@ -114,9 +118,9 @@ impl PathCollector {
                 add_term(number_term(number));
             }
         }
-        for NodeValue { node, value } in self.decimals.drain(..) {
+        for (strings, NodeValue { node, value }) in self.typed.drain(..) {
             if let Some(column) = self.nodes[node].column {
-                column_values.push((column.decimal_name(), value));
+                column_values.push((column.name_for(strings), value));
             }
         }
         if self.cache_bytes > CACHE_BYTES_MAX {
@@ -162,11 +166,11 @@ impl PathCollector {
             }
             Value::Array(_) | Value::Object(_) => {}
         }
-        match value.as_str().and_then(decimal_as_double) {
-            Some(number) => {
-                self.decimals.push(NodeValue { node, value: FieldValue::Number(number) })
+        for (strings, has_untyped) in TYPES.into_iter().zip(&mut path.kinds.has_untyped) {
+            match value.as_str().and_then(|text| strings.as_double(text)).map(FieldValue::Number) {
+                Some(value) => self.typed.push((strings, NodeValue { node, value })),
+                None => *has_untyped = true,
             }
-            None => path.kinds.has_non_decimal = true,
         }
         // The flags cover this value and all earlier ones at the path, so none of them was a number or a string.
         if !path.kinds.has_sortable() {
@@ -198,7 +202,7 @@ impl PathNode {
             hash,
             exists_term: exists_term(&hash),
             irregular_term: irregular_term(&hash),
-            decimal_term: decimal_term(&hash),
+            typed_terms: TYPES.map(|strings| typed_term(&hash, strings)),
             may_have_column: true,
             children: HashMap::new(),
             kinds: ValueKinds::default(),
@@ -208,7 +212,7 @@ impl PathNode {
 
     /// Ends the current document at this path, and updates `column`. The document's first value is its sort key, so the
     /// document gets the irregular term unless a column shows that value first. A regular document whose values are all
-    /// decimal strings gets the decimal term.
+    /// decimal strings, or all times, gets the term of that type.
     ///
     /// A document with neither a number nor a string here gets neither term. It has no sort key and is in no range,
     /// like a document without the path.
@@ -224,8 +228,8 @@ impl PathNode {
         let is_mixed = kinds.has_numbers && kinds.has_texts;
         if is_mixed || kinds.starts_with_other || self.column.is_none() {
             add_term(self.irregular_term);
-        } else if !kinds.has_non_decimal {
-            add_term(self.decimal_term);
+        } else if let Some(index) = kinds.has_untyped.iter().position(|is_untyped| !is_untyped) {
+            add_term(self.typed_terms[index]);
         }
     }
 }

@@ -34,7 +34,10 @@ impl<'c> PathRange<'c> {
         let range = match comparison {
             Comparison::Range(inequality, limit) => ValueRange::new(*inequality, limit),
             Comparison::StartsWith(prefix) => ValueRange::with_prefix(prefix),
-            Comparison::Equals(_) | Comparison::Long { .. } | Comparison::Decimal { .. } => {
+            Comparison::Equals(_)
+            | Comparison::Long { .. }
+            | Comparison::Decimal { .. }
+            | Comparison::Time { .. } => {
                 return None;
             }
         };

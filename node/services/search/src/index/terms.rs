@@ -13,7 +13,7 @@ use cairn_ledger::{json::Value, terms::Subject};
 
 use crate::{
     Label,
-    filter::{Path, Root, Scalar},
+    filter::{Path, Root, Scalar, StringType},
     text::strings_in,
     words::{borrowed_words, character_pairs, is_run},
 };
@@ -103,9 +103,9 @@ pub(super) fn irregular_term(path: &PathHash) -> TermHash {
     hash(b'o', &[path])
 }
 
-/// The term of documents whose values at a path are all decimal strings, and are in its column of decimals.
-pub(super) fn decimal_term(path: &PathHash) -> TermHash {
-    hash(b'd', &[path])
+/// The term of documents whose values at a path are all decimal strings, or all times, and are in its column for them.
+pub(super) fn typed_term(path: &PathHash, strings: StringType) -> TermHash {
+    hash(b'd', &[path, &[strings as u8]])
 }
 
 /// The term of documents that have this value at a path.

@@ -8,6 +8,7 @@ use std::{
     sync::Arc,
 };
 
+use cairn_api_types::Unseen;
 use cairn_ledger::{
     block::Place,
     ids::{Height, OutputReference, TransactionId},
@@ -21,7 +22,7 @@ use cairn_store::{
 
 use crate::{
     Explanation, Row, Rows, Selection,
-    filter::RowContent,
+    filter::{RowContent, UnseenFilters},
     order::{Position, PositionedRow, SortKey},
     records,
     transaction::Transaction,
@@ -44,6 +45,9 @@ pub(super) struct RowReader<'s> {
     pub(super) body_bytes_left: usize,
     /// Where reading ended although the page is not full.
     pub(super) ended_at: Option<Position>,
+    /// With these, the rows that the filter cannot judge are kept in `unseen`.
+    pub(super) unseen_filters: Option<UnseenFilters>,
+    unseen: Vec<(PositionedRow, Unseen)>,
     /// A cache of the transactions that created the assets of the rows.
     creations: HashMap<TransactionId, Arc<[u8]>>,
 }
@@ -77,6 +81,8 @@ impl<'s> RowReader<'s> {
             explanation: Explanation::default(),
             body_bytes_left: 0,
             ended_at: None,
+            unseen_filters: None,
+            unseen: Vec::new(),
             creations: HashMap::new(),
         }
     }
@@ -205,9 +211,21 @@ impl<'s> RowReader<'s> {
         if !self.has_rows(&transaction, asset)? {
             return Ok(Vec::new());
         }
-        let Some(key) = self.sort_key_if_matching(place, &transaction, asset)? else {
-            return Ok(Vec::new());
-        };
+        let (key, unseen) = self.judge(place, &transaction, asset)?;
+        if unseen.is_any() {
+            for output in self.row_outputs(&transaction, only_outputs) {
+                let position = Position { key: SortKey::None, place, output: output.unwrap_or(0) };
+                let row = Row {
+                    place,
+                    transaction: transaction.id(),
+                    output,
+                    spent_by: None,
+                    body: None,
+                };
+                self.unseen.push((PositionedRow { position, row }, unseen));
+            }
+        }
+        let Some(key) = key else { return Ok(Vec::new()) };
 
         let mut body = None;
         if bytes.len() <= self.body_bytes_left {
@@ -226,6 +244,20 @@ impl<'s> RowReader<'s> {
             }
         }
         Ok(rows)
+    }
+
+    /// The causes for which the filter could not judge rows that were read, and whose positions are wanted.
+    pub(super) fn take_unseen(
+        &mut self,
+        is_wanted: impl Fn(&Position) -> bool,
+    ) -> Result<Unseen, StoreError> {
+        let mut rows = std::mem::take(&mut self.unseen);
+        rows.retain(|(entry, _)| is_wanted(&entry.position));
+        if let Some(spent) = self.selection.spent.filter(|_| !rows.is_empty()) {
+            self.set_spenders(rows.iter_mut().map(|(entry, _)| &mut entry.row))?;
+            rows.retain(|(entry, _)| entry.row.spent_by.is_some() == spent);
+        }
+        Ok(rows.into_iter().fold(Unseen::default(), |all, (_, causes)| all.or(causes)))
     }
 
     /// Removes the rows that do not match the selection's `spent`.
@@ -307,13 +339,14 @@ impl<'s> RowReader<'s> {
         }
     }
 
-    /// The sort key of a transaction's rows; `None` if the filter or a label excludes them.
-    fn sort_key_if_matching(
+    /// The sort key of a transaction's rows, or `None` if the filter or a label excludes them; and why the filter cannot
+    /// judge them.
+    fn judge(
         &mut self,
         place: Place,
         transaction: &Transaction<'_>,
         asset: TransactionId,
-    ) -> Result<Option<SortKey>, StoreError> {
+    ) -> Result<(Option<SortKey>, Unseen), StoreError> {
         let selection = self.selection;
         let needs_creation = !transaction.creates_asset()
             && (selection.uses_fields() || transaction.needs_origin(&selection.labels));
@@ -332,12 +365,14 @@ impl<'s> RowReader<'s> {
             None => revision.as_ref().or(creation.as_ref()).and_then(Transaction::own_data),
         };
         let content = RowContent { asset: data, metadata: transaction.metadata() };
-        let matches = selection.filter.as_ref().is_none_or(|filter| filter.holds(&content))
-            && transaction.has_labels(&selection.labels, creation.as_ref());
-        if !matches {
-            return Ok(None);
+        let matches = selection.filter.as_ref().is_none_or(|filter| filter.holds(&content));
+        let unseen = self.unseen_filters.as_ref().map(|filters| filters.judge(&content));
+        let unseen = unseen.unwrap_or_default();
+        let is_wanted = matches || unseen.is_any();
+        if !is_wanted || !transaction.has_labels(&selection.labels, creation.as_ref()) {
+            return Ok((None, Unseen::default()));
         }
-        Ok(Some(selection.order().key(&content)))
+        Ok((matches.then(|| selection.order().key(&content)), unseen))
     }
 
     /// The transaction that created an asset, or the first arrival of a voucher.

@@ -66,7 +66,7 @@ fn a_range_of_decimals_reads_as_much_in_a_large_class_as_in_a_small_one() {
         table.map(|(filter, sort, count)| {
             let filter = Some(Filter::parse(filter).unwrap());
             let mut selection = Selection { filter, sort, most: 3, ..everything() };
-            selection.compare_decimals(&class);
+            selection.apply_types(Some(&class));
             assert_eq!(pages(&search, &selection), pages(&naive, &selection), "{selection:?}");
             assert_eq!(search.count(&selection).unwrap(), count, "{selection:?}");
             search.select(&selection).unwrap().found.explanation.examined

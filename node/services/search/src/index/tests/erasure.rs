@@ -106,7 +106,7 @@ fn salt_envelopes_and_the_fields_of_moves_are_not_searched() {
         (r#"{"$cairn":{"salt":"ab","until":1}}"#.to_owned(), r#"{"$cairn":{"until":1}}"#),
         (
             format!(r#"{{"a":{{"b":{envelope}}},"sealed":"wax"}}"#),
-            r#"{"a":{"b":{}},"sealed":"wax"}"#,
+            r#"{"a":{"b":{"$cairn-sealed":true}},"sealed":"wax"}"#,
         ),
     ];
     for (metadata, expected) in table {
