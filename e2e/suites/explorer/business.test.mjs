@@ -60,12 +60,13 @@ test('pictures for the manual', { skip: !PICTURES }, async () => {
 
 test('an asset has its class, issuer, parents and statements, and its copy has a warning', async () => {
   await visit(`assets/${stone}`)
-  assert.deepEqual(await texts('.origin dd, .warning'), ['diamond version 1, declared by Registry', 'Mine A', 'TIME', 'R-100 diamond'])
+  assert.deepEqual(await texts('.origin dd, .warning'), ['diamond version 1, declared by Registry', 'Mine A', 'TIME'])
+  assert.deepEqual(await texts('.tree .asset'), ['R-100'])
   const [revoked, valid] = await texts('.statements > li')
   assert.match(revoked, /^Laboratory stated: clarity VS2 .* Revoked on TIME/)
   assert.match(valid, /^Laboratory stated: clarity VS1 File report.txt, 13 bytes .* not revoked$/)
   await visit(`assets/${rough}`)
-  assert.deepEqual(await texts('.origin .asset, .notice b'), ['Retired.', 'P-101', 'P-102'])
+  assert.deepEqual(await texts('.tree .asset, .notice b'), ['Retired.', 'P-101', 'P-102'])
   for (const kind of ['assets', 'transactions', 'receipts']) {
     await visit(`${kind}/${copy}`)
     assert.match((await texts('.warning'))[0], /^P-101 has no class\. Anybody can/, kind)
@@ -124,7 +125,7 @@ test('a name has its key and source, and a later stranger does not replace it', 
   await shows(`<img src=x>⟨U+202E⟩${'W'.repeat(21)}…`, 'self-named')
   assert.equal(await page.locator('.statements > li').count(), 4)
   const warned = page.locator('.party', { hasText: 'another key had this name first' })
-  assert.deepEqual(await warned.locator('.key').allTextContents(), [short(stranger)])
+  assert.equal(await warned.locator('.name').getAttribute('href'), `/explorer/keys/${stranger}`)
   await assertFitsAndIsAccessible(page)
 })
 

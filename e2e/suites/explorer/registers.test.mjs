@@ -32,7 +32,7 @@ test('the first screen of a phone says that an asset is expired and frozen, why,
   const page = await visit(`assets/${bicycle}`)
   assert.deepEqual(await page.locator('.alert h2').allInnerTexts(), ['Expired', 'Frozen'])
   const frozen = page.locator('.alert').last()
-  assert.match(await frozen.innerText(), /Reported stolen at the station\s+By Police .* on .* UTC/s)
+  assert.match(await frozen.innerText(), /Reported stolen at the station\s+By Police on .* UTC/s)
   const { y, height } = await frozen.boundingBox()
   assert.ok(y + height <= PHONE.height, `it ends at ${y + height}`)
   assert.deepEqual(await page.locator('.act h3').allInnerTexts(), ['Frozen by the authority', 'Handed over'])

@@ -60,6 +60,8 @@ async function assertRows (page, rows, message) {
 for (const [name, source] of [['bill', 'its schema'], ['plain', 'its values']]) {
   test(`without scripts, a filter reads a value by the type that a field has from ${source}`, async () => {
     const page = await visit(`classes/${name}`, { javaScriptEnabled: false })
+    // The time of B is on the day before in UTC.
+    const laterDay = name === 'bill' ? 'C' : 'BC'
     for (const [field, comparison, value, rows, reading] of [
       ['fee', 'is more than', '20,5', 'BC', 'fee is more than the number 20.5.'],
       ['fee', 'is', '1.250,0', 'C', 'the number 1250.0'],
@@ -70,9 +72,9 @@ for (const [name, source] of [['bill', 'its schema'], ['plain', 'its values']]) 
       ['paid', 'is', 'No', 'B', 'paid is false'],
       ['due', 'is more than', '01.01.2027', 'B', 'the day 2027-01-01'],
       ['due', 'is less than', '2027-01-01', 'A', 'the day 2027-01-01'],
-      ['at', 'is', '1.1.2027', 'BC', 'the whole day 2027-01-01'],
+      ['at', 'is', '1.1.2027', laterDay, 'the whole day 2027-01-01'],
       ['at', 'is at most', '2027-01-01', 'ABC', 'the whole day'],
-      ['at', 'is more than', '12/31/2026', 'BC', 'the whole day 2026-12-31'],
+      ['at', 'is more than', '12/31/2026', laterDay, 'the whole day 2026-12-31'],
       ['at', 'is less than', '2027-01-01 00:00+01:00', 'B', 'the time 2027-01-01 00:00 in +01:00'],
       ['sent', 'is more than', '2027-01-01', 'C', '“24.12.2026” are left out'],
       ['opens', 'is more than', '9:30', 'B', 'the time 09:30'],
@@ -126,7 +128,7 @@ test('a condition that orders dates or numbers as text is refused, or flagged if
   }
   await assertFitsAndIsAccessible(page)
   for (const [condition, rows] of [
-    ['asset.due >= "2027-01"', 'BC'], ['asset.due > "2027-01-01"', 'B'], ['asset.due > ""', 'ABC'], ['asset.at < "2027-01-01T00:00:00Z"', 'A'],
+    ['asset.due >= "2027-01"', 'BC'], ['asset.due > "2027-01-01"', 'B'], ['asset.due > ""', 'ABC'], ['asset.at < "2027-01-01T00:00:00Z"', 'AB'],
     ['asset.fee > "20.5"', 'BC'], ['asset.no > "B"', 'CD'], ['asset.sent = "24.12.2026"', 'D']
   ]) {
     await page.goto(withCondition('bill', condition))

@@ -212,7 +212,7 @@ def test_payments_of_one_transaction_spend_each_others_change(shop: Shop) -> Non
         entries = [shop.outbox.add(db, shop.payment(30, metadata=odd)) for _ in range(3)]
         with raises("INSUFFICIENT"):
             shop.outbox.add(db, shop.payment(11))
-        for code, value in (("KEY_NAME", [{"a.b": 1}]), ("TX_TOO_LARGE", "x" * 70_000)):
+        for code, value in (("KEY_NAME", [{"$cairn.x": 1}]), ("TX_TOO_LARGE", "x" * 70_000)):
             with raises(code):
                 shop.outbox.add(db, shop.payment(1, metadata={"value": value}))
     assert [shop.outcome(it.key) for it in entries] == ["committed"] * 3

@@ -190,6 +190,41 @@ def test_views_have_editors_accepted_powers_and_frozen_parents(database: Databas
     assert sorted(database.rows(query)) == sorted([(kept, [rough], None), (taken, [rough], withdrawal)])
 
 
+@pytest.mark.filterwarnings("ignore:the freeze does not stop")
+def test_sql_has_the_status_of_the_api(database: Database, tmp_path: Path) -> None:
+    with Federation(tmp_path / "federation", 1) as federation, federation.client() as client:
+        client.declare_class({"name": "lot", "authority": POWERS, "expires_field": "until"}, ISSUER)
+
+        def lot(until: str = "2999-01-01", about: str | None = None) -> Create:
+            to = () if about else {ISSUER.public: 10}
+            return Create({"until": until}, class_="lot", to=to, about=about)
+
+        def part_of(parent: str) -> str:
+            return client.split(Transfer(parent, retire=10), [lot()], ISSUER)[1].asset
+
+        good, frozen, withdrawn, split = (client.create(lot(), ISSUER).asset for _ in range(4))
+        expired = client.create(lot("2020-01-01T00:00+23:00"), ISSUER).asset
+        valid, revoked, ended = (client.create(lot(about=good), ISSUER).asset for _ in range(3))
+        lapsed = client.create(lot("2020-01-01", good), ISSUER).asset
+        expected = {good: "in_force", valid: "in_force", expired: "expired", lapsed: "expired"}
+        expected |= {frozen: "frozen", withdrawn: "withdrawn", ended: "withdrawn"}
+        expected |= {split: "retired", revoked: "retired", part_of(split): "in_force"}
+        between = part_of(frozen)
+        expected |= {between: "tainted", part_of(between): "tainted"}
+        client.freeze(frozen, AUTHORITY, reason="inquiry")
+        client.revoke(revoked, ISSUER)
+        client.transfer(Transfer(withdrawn, retire=3), ISSUER)
+        client.transfer(Transfer(expired, retire=1), ISSUER)
+        for asset in (withdrawn, ended):
+            client.withdraw(asset, AUTHORITY, from_=ISSUER.public, reason="fraud")
+        assert {asset: client.asset(asset)["status"] for asset in expected} == expected
+        load(federation.url, database)
+    assert dict(database.rows("SELECT id, status FROM cairn.statuses")) == expected
+    assert database.rows("SELECT id FROM cairn.current_statements WHERE class = 'lot'") == [(valid,)]
+    query = "SELECT amount, withdrawn, late FROM cairn.retirements WHERE amount < 10 ORDER BY height"
+    assert database.rows(query) == [(3, False, False), (1, False, True), (7, True, False)]
+
+
 def test_streams_and_webhooks_select_what_happens_to_a_key_an_asset_or_a_class(
     story: Story, tmp_path: Path
 ) -> None:

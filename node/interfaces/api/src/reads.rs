@@ -4,6 +4,7 @@ pub mod asset_ids;
 pub mod assets;
 pub mod catalog;
 pub mod entries;
+pub mod lineage;
 pub mod owners;
 pub mod prominent;
 pub mod records;

@@ -37,6 +37,7 @@ mod federation;
 mod feed;
 mod filters;
 mod idempotency;
+mod lineage;
 mod links;
 mod lists;
 mod lookups;
@@ -75,6 +76,8 @@ pub(super) fn documented_routes() -> Vec<(&'static str, MethodRouter<Arc<Api>>)>
         ("/api/v2/assets/count", get(select::count_assets)),
         ("/api/v2/assets/{id}", get(assets::one)),
         ("/api/v2/assets/{id}/history", get(assets::history)),
+        ("/api/v2/assets/{id}/ancestors", get(lineage::ancestors)),
+        ("/api/v2/assets/{id}/descendants", get(lineage::descendants)),
         ("/api/v2/assets/{id}/standing", get(standing::of_asset)),
         ("/api/v2/records", get(records::list)),
         ("/api/v2/records/count", get(records::count)),
@@ -82,6 +85,7 @@ pub(super) fn documented_routes() -> Vec<(&'static str, MethodRouter<Arc<Api>>)>
         ("/api/v2/records/{id}/revisions", get(records::revisions)),
         ("/api/v2/revisions", get(records::all_revisions)),
         ("/api/v2/claims", post(records::claims)),
+        ("/api/v2/classes/{name}/admissions", get(standing::admissions)),
         ("/api/v2/classes/{name}/freezes", get(standing::freezes)),
         ("/api/v2/outputs", get(select::outputs)),
         ("/api/v2/outputs/{id}/{index}/spender", get(related::spender)),

@@ -18,20 +18,17 @@ use cairn_ledger::{
     terms::Subject,
 };
 use cairn_query::AssetRange;
-use cairn_search::{Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, acts, attestations, classes, holdings, layout, links, moves, passport, provenance,
+    Page, acts, attestations, classes, holdings, layout, lineage, links, moves, passport,
+    provenance,
     reader::{self, Reader},
     records, respond, schema, sealed, skipped, transaction,
 };
 
 /// Transactions of a page.
 const ROWS: usize = 50;
-
-/// More assets that were made from it have a list of their own.
-const CHILDREN: usize = 16;
 
 pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
     respond(&api, asset(&api, &id, &uri).await)
@@ -48,7 +45,9 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let wanted = parameters.height("as_of")?;
     let height = assets::resolve_height(api, wanted).await?;
     let indexed = api.read_accounts(height, move |accounts| {
-        Ok((accounts.supply(&id)?, accounts.holders(&id, first_holder, holdings::OWNERS_MAX)?))
+        let withdrawn = accounts.withdrawn(&id)?;
+        let supply = accounts.supply(&id)?.map(|supply| (supply, withdrawn));
+        Ok((supply, accounts.holders(&id, first_holder, holdings::OWNERS_MAX)?))
     });
     let indexed = indexed.await;
     let has_accounts = !matches!(indexed, Err(ApiError::Pruned(_) | ApiError::NoAccounts));
@@ -65,32 +64,34 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
         let standing = reader.standing(&id)?;
         let prominent = attestations::prominent(reader, Subject::Asset(id))?;
         let title = reader::title(&asset);
-        let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |it| if it.home.is_some() { it.moved_in } else { it.issued });
+        let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |(it, _)| if it.home.is_some() { it.moved_in } else { it.issued });
         let end = passport::end(reader, &id, total)?;
+        let state = reader.state(&asset)?;
+        let alerts = match end {
+            Some(end) => end,
+            None if state.retired && state.frozen_by.is_none() => html! {},
+            None => passport::alerts(reader, &asset, &standing)?,
+        };
+        let is_record = standing.revision > 0;
         let content = html! {
             h1 { bdi { (title) } }
-            @if let Some(end) = &end { (end) } @else { (passport::alerts(reader, &asset, &standing)?) }
-            (passport::of_parents(reader, &reader.state(&asset)?)?)
-            @let is_record = standing.revision > 0;
-            @if is_record && after.is_none() { (record(reader, &asset, &standing)?) }
-            (layout::copied(&id.to_string()))
-            @match supply.flatten().filter(|it| it.circulating == 0 && end.is_none()) {
-                Some(it) if it.home.is_none() && it.retired == it.issued => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
-                Some(_) => p.notice { b { "Not here." } " No share of this asset is on this ledger now. Its provenance says where they went." },
-                None => {}
-            }
-            (attestations::summary(reader, &prominent))
-            (origin(reader, &asset, &standing)?)
+            @if alerts.0.is_empty() { (passport::verdict(reader, &state)) } @else { (alerts) }
+            (passport::of_parents(reader, &state)?)
+            (warning(&asset))
+            (attestations::summary(reader, &prominent)?)
+            @if reader.has_terms() { (attestations::withdrawn(reader, Subject::Asset(id))?) }
             // Later pages continue the provenance.
             @if after.is_none() {
+                @if is_record { (record(reader, &asset, &standing)?) } @else { section { (data(reader, &asset)?) } }
+                (lineage::trees(reader, &asset)?)
                 div.columns {
-                    @if !is_record { section { (data(reader, &asset)?) } }
                     section {
                         h2 { "Owners" }
                         @if supply.is_none() && has_accounts { (reader::not_indexed("Issued and retired amounts")) }
-                        @if let Some(supply) = supply.flatten().filter(|it| it.issued > 1 || it.moved_out > 0 || it.moved_in > 0) { (amounts(&supply, &standing.rules)) }
+                        @if let Some((supply, withdrawn)) = supply.flatten().filter(|(it, _)| it.issued > 1 || it.moved_out > 0 || it.moved_in > 0) { (amounts(&supply, withdrawn, &standing.rules)) }
                         @if let Some(owners) = holdings::largest(reader, &asset, from)? { (owners) } @else { (holdings::oldest(reader, id, holders)?) }
                     }
+                    section { h2 { "Origin" } (origin(reader, &asset, &standing)?) (layout::copied(&id.to_string())) }
                 }
                 @let freezes = standing.class.as_ref().map(|it| Series::Freezes(&it.name, Subject::Asset(id)));
                 @let acts = acts::newest(reader, freezes.into_iter().chain(standing.rules.custody.then_some(Series::Handovers(id))))?;
@@ -161,31 +162,13 @@ pub(super) fn warning(asset: &Asset) -> Markup {
 }
 
 fn origin(reader: &Reader, asset: &Asset, standing: &Standing) -> Result<Markup, ApiError> {
-    let labels = vec![Label::Parent(asset.id)];
-    let children =
-        Selection { labels, most: CHILDREN, ..Selection::all(Rows::Assets, reader.height) };
     Ok(html! {
-        (warning(asset))
         dl.facts.origin {
             @if let Some(class) = &asset.class { (class_and_issuer(reader, asset, class)?) }
             @else if asset.home.is_none() { dt { "Issuer" } dd { (reader.keys(&asset.issuers)) } }
             @if let Some(home) = asset.home { dt { "Voucher of" } dd { (links::ledger(reader, home.chain_id)?) ", asset " code { (home.asset_id) } } }
             dt { @if asset.home.is_some() { "First arrival" } @else { "Created on" } } dd { (layout::time(asset.created.time_ms)) }
             (passport::facts(reader, &asset.id, standing)?)
-            @if !asset.parents.is_empty() {
-                dt { "Made from" } dd { @for parent in &asset.parents { div { (reader.asset(parent)?) } } }
-            }
-            @match reader.select(children)? {
-                Some(page) if page.rows.is_empty() => {}
-                Some(page) => {
-                    dt { "Made into" }
-                    dd {
-                        @for row in &page.rows { div { (reader.asset(&row.transaction)?) } }
-                        @if page.next.is_some() { a href={ "/explorer/assets?parent=" (asset.id) } { "All of them" } }
-                    }
-                }
-                None => { dt { "Made into" } dd.muted { "not known without the search index" } }
-            }
         }
     })
 }
@@ -220,7 +203,7 @@ fn class_and_issuer(
     })
 }
 
-fn amounts(supply: &Supply, rules: &RegisterRules) -> Markup {
+fn amounts(supply: &Supply, withdrawn: u128, rules: &RegisterRules) -> Markup {
     let Supply { home, issued, retired, moved_out, moved_in, circulating, holders, .. } = *supply;
     let mut figures = match home {
         Some(_) => vec![("Arrived", moved_in), ("Sent home", moved_out)],
@@ -229,10 +212,9 @@ fn amounts(supply: &Supply, rules: &RegisterRules) -> Markup {
         }
         None => vec![("Issued", issued)],
     };
-    figures.extend([
-        (if rules.grants(Power::Withdraw) { "Retired or withdrawn" } else { "Retired" }, retired),
-        ("Circulating", circulating),
-    ]);
+    figures.push(("Retired", retired - withdrawn));
+    figures.extend(rules.grants(Power::Withdraw).then_some(("Withdrawn", withdrawn)));
+    figures.push(("Circulating", circulating));
     html! {
         dl.summary.supply {
             @for (name, amount) in figures {

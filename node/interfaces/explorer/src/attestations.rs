@@ -11,7 +11,7 @@ use cairn_api::{
         prominent::{Prominent, Search},
     },
 };
-use cairn_api_types::{AttachedFile, Attestation};
+use cairn_api_types::{AttachedFile, Attestation, registers::AssetStatus};
 use cairn_base::text::bare;
 use cairn_ledger::{ids::TransactionId, terms::Subject};
 use cairn_search::{Filter, Label, PageToken, Row, Selection};
@@ -20,7 +20,7 @@ use maud::{Markup, html};
 use crate::{
     Page,
     acts::Act,
-    data, filters, layout,
+    data, filters, layout, passport,
     reader::{self, Reader},
     respond,
 };
@@ -91,24 +91,67 @@ pub(super) fn in_force<T>(
 }
 
 /// A line for each class of the [`prominent`] statements, for the top of a page.
-pub(super) fn summary(reader: &Reader, prominent: &Prominent<Attestation>) -> Markup {
-    html! {
-        @if !prominent.classes.is_empty() || !prominent.is_complete {
+pub(super) fn summary(
+    reader: &Reader,
+    prominent: &Prominent<Attestation>,
+) -> Result<Markup, ApiError> {
+    let mut in_force = Vec::new();
+    let mut expired = Vec::new();
+    for (class, statements) in &prominent.classes {
+        let mut valid = Vec::new();
+        for statement in statements {
+            if reader.attestation_status(statement.id)? == AssetStatus::InForce {
+                valid.push(statement);
+            }
+        }
+        let Some(newest) = valid.first().copied().or(statements.first()) else { continue };
+        let has_earlier = statements.len() > 1;
+        let line = html! {
+            p {
+                (layout::class(class)) " by " (reader.keys(&newest.issuers)) @if valid.is_empty() { ", issued on " } @else { ", " } (layout::time(newest.created.time_ms))
+                @if valid.len() > 1 { ", and earlier" } ". "
+                a href={ (path(newest.about)) "?class=" (class) } { @if has_earlier { "Read all" } @else { "Read it" } }
+            }
+        };
+        if valid.is_empty() { expired.push(line) } else { in_force.push(line) }
+    }
+    Ok(html! {
+        @if !in_force.is_empty() || !prominent.is_complete {
             div.stated {
                 b { "Statements in force" }
-                @for (class, statements) in &prominent.classes {
-                    @if let [newest, earlier @ ..] = &statements[..] {
-                        p {
-                            (layout::class(class)) " by " (reader.keys(&newest.issuers)) ", " (layout::time(newest.created.time_ms))
-                            @if !earlier.is_empty() { ", and earlier" } ". "
-                            a href={ (path(newest.about)) "?class=" (class) } { @if earlier.is_empty() { "Read it" } @else { "Read all" } }
-                        }
-                    }
-                }
+                @for line in in_force { (line) }
                 @if !prominent.is_complete { p { "There are too many to name all their classes here. The list below has all statements." } }
             }
         }
+        @if !expired.is_empty() { div.warning.lapsed { b { "Expired statements" } @for line in expired { (line) } } }
+    })
+}
+
+/// A warning for the newest statements that an authority has withdrawn, for the top of a page.
+pub(super) fn withdrawn(reader: &Reader, subject: Subject) -> Result<Markup, ApiError> {
+    const REVOKED_MAX: usize = 16;
+    let filter = Filter::parse(r#"exists metadata."$cairn".class"#).ok();
+    let all = catalog::statements(vec![Label::About(subject)], reader.height);
+    let revoked =
+        Selection { filter, spent: Some(true), descending: true, most: REVOKED_MAX, ..all };
+    let rows = match reader.select(revoked) {
+        Err(ApiError::TooMuch(_)) => Vec::new(),
+        page => page?.map(|page| page.rows).unwrap_or_default(),
+    };
+    let mut lines = Vec::new();
+    for row in &rows {
+        let statement = catalog::statement_at(reader.query(), row)?;
+        if let (Some(class), Some(revoked)) = (&statement.class, &statement.revoked)
+            && reader.attestation_status(statement.id)? == AssetStatus::Withdrawn
+        {
+            lines.push(html! {
+                p { (layout::class(&class.name)) " by " (reader.keys(&statement.issuers)) ", withdrawn on " (layout::time(revoked.decided.time_ms)) " " (layout::transaction(&revoked.id)) }
+            });
+        }
     }
+    Ok(
+        html! { @if !lines.is_empty() { div.warning.lapsed { b { "Statements that an authority has withdrawn" } @for line in lines { (line) } } } },
+    )
 }
 
 fn path(subject: Subject) -> String {
@@ -174,14 +217,20 @@ fn item(reader: &Reader, statement: &Attestation) -> Result<Markup, ApiError> {
             return act.item(reader, &whole);
         }
     }
+    let state = reader.attestation_state(*id)?;
+    let status = state.status(reader.now_ms);
+    let is_in_force = status == AssetStatus::InForce;
     Ok(html! {
-        li.revoked[revoked.is_some()].classed[has_class_in_force(statement)] {
+        li.revoked[!is_in_force].classed[is_in_force && class.is_some()] {
             p { (reader.keys(issuers)) " stated" @if let Some(class) = class { " as an issuer of " (layout::class(&class.name)) } ":" }
             (reader.data(id, data, statement.erased.as_ref()))
             (files(&statement.files))
-            p.muted { (layout::time(created.time_ms)) " " (layout::transaction(id)) @if revoked.is_none() { ", not revoked" } }
+            p.muted { (layout::time(created.time_ms)) " " (layout::transaction(id)) @if is_in_force { ", not revoked" } }
+            @if let Some(expires_ms) = state.expires_ms {
+                p { @if status == AssetStatus::Expired { b { "Expired." } " It was valid" } @else { "Valid" } " until " (passport::end_of_validity(expires_ms)) }
+            }
             @if let Some(revoked) = revoked {
-                p { b { "Revoked" } " on " (layout::time(revoked.decided.time_ms)) " " (layout::transaction(&revoked.id)) }
+                p { b { @if status == AssetStatus::Withdrawn { "Withdrawn by the authority" } @else { "Revoked" } } " on " (layout::time(revoked.decided.time_ms)) " " (layout::transaction(&revoked.id)) }
             }
         }
     })

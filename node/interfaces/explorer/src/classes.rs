@@ -142,7 +142,15 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiE
     match parameters.text("format") {
         None => {
             let is_refused = table.refusal.is_some();
-            let page = reader::page(api, height, move |reader| page(reader, &name, number, &table));
+            let has_totals = number.is_none() && parameters.text("after").is_none();
+            let totals = if has_totals {
+                crate::totals::of_class(api, &name, height).await?
+            } else {
+                html! {}
+            };
+            let page = reader::page(api, height, move |reader| {
+                page(reader, &name, number, (&totals, &table))
+            });
             let mut response = respond(api, Ok(page.await?));
             if is_refused {
                 *response.status_mut() = StatusCode::BAD_REQUEST;
@@ -160,7 +168,12 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiE
 }
 
 /// A page that names a version is about its rules, and has no table.
-fn page(reader: &Reader, name: &str, number: Option<u32>, table: &Table) -> Result<Page, ApiError> {
+fn page(
+    reader: &Reader,
+    name: &str,
+    number: Option<u32>,
+    (totals, table): (&Markup, &Table),
+) -> Result<Page, ApiError> {
     let (shown, class) = version(reader, name, number)?;
     let register = reader.query().rules_of_class(name, shown.version)?;
     let content = html! {
@@ -174,7 +187,7 @@ fn page(reader: &Reader, name: &str, number: Option<u32>, table: &Table) -> Resu
             }
         }
         (links::shards_of(reader, &class, &format!("/classes/{name}"))?)
-        @if number.is_none() { (table.shown(reader)?) h2 #rules { "Rules" } }
+        @if number.is_none() { (totals) (table.shown(reader)?) h2 #rules { "Rules" } }
         (rules(reader, &class, &register, &moves::declarer(reader, &shown.id)?))
         (schema::table(&shown, &register, "data_schema", "Data of an asset"))
         (schema::table(&shown, &register, "metadata_schema", "Metadata of each transaction"))

@@ -173,6 +173,9 @@ impl Effect {
                 "Proposal of an election"
             }
             (Operation::Create, AssetKind::Statement) => "Statement",
+            (Operation::Transfer, AssetKind::Statement) if self.power().is_some() => {
+                "Statement withdrawn"
+            }
             (Operation::Transfer, AssetKind::Statement) => "Statement revoked",
             (_, AssetKind::Class) => "Class declared",
             (_, AssetKind::PolicyVote) => "Vote for a policy",

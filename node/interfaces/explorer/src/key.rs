@@ -77,7 +77,7 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
         let alerts = passport::of_key(reader, owner, &classes)?;
         let content = html! {
             @if !has_all_classes { p.notice { "There are too many statements about this key to find all its freezes. Those in the classes of the balances below are shown." } }
-            (attestations::summary(reader, &prominent))
+            (attestations::summary(reader, &prominent)?)
             (links::other_shards(reader, &format!("/keys/{owner}"))?)
             h2 { "Balances" }
             @if let Some((balances, open, latest)) = &indexed {
@@ -107,7 +107,7 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
 fn framed(reader: &Reader, owner: PublicKey, alerts: &Markup, content: &Markup) -> Page {
     let key = owner.to_string();
     let content = html! {
-        h1 { (reader.key(&key)) }
+        h1 { (reader.key_with_source(&key)) }
         (alerts)
         dl.facts {
             dt { "Public key" } dd { (layout::copied(&key)) }

@@ -130,10 +130,14 @@ pub(super) fn amount(decimals: Decimals, shares: impl ToString) -> Markup {
 pub(super) fn key(key: &str) -> Markup {
     html! {
         a.key href={ "/explorer/keys/" (key) } title=(key) {
-            svg.dot viewBox="0 0 8 8" aria-hidden="true" { circle cx="4" cy="4" r="4" fill=(colour(key)) {} }
-            (shortened(key))
+            (dot(key)) (shortened(key))
         }
     }
+}
+
+/// A mark in the colour of a key.
+pub(super) fn dot(key: &str) -> Markup {
+    html! { svg.dot viewBox="0 0 8 8" aria-hidden="true" { circle cx="4" cy="4" r="4" fill=(colour(key)) {} } }
 }
 
 /// Owners with all keys in full. Keys have only letters and digits, so nothing in it is escaped.

@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState,
     pages::{ApiError, QueryParameters, last_height_until},
-    reads::{asset_ids::check_filter, assets::resolve_height, catalog::compare_decimals},
+    reads::{asset_ids::check_filter, assets::resolve_height, catalog::apply_types},
 };
 use cairn_api_types::AssetKind;
 use cairn_ledger::ids::TransactionId;
@@ -81,7 +81,7 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
             most: ROWS,
             ..Selection::all(rows, height)
         };
-        compare_decimals(reader.query(), &mut selection, height)?;
+        apply_types(reader.query(), &mut selection, height)?;
         let title = match rows {
             Rows::Assets => "Assets",
             Rows::Revisions => "Revisions",
@@ -122,6 +122,7 @@ pub(super) fn newest(
         filters::check_paths(reader, &selection)?;
     }
     Ok(html! {
+        (reader.unseen(&selection, &page)?)
         @if page.rows.is_empty() { p { "There are none" @if page.next.is_some() { " on this page" } "." } }
         @else if has_assets { ul.lines { @for row in &page.rows { (lines::asset(reader, row.place)?) } } }
         @else { (lines::list(reader, &page.rows.iter().map(|row| row.place).collect::<Vec<_>>())?) }

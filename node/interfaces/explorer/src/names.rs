@@ -1,8 +1,8 @@
 //! The names that statements give to keys.
 //!
 //! Anybody can state any name about any key. So only two sources count: the key itself, and otherwise the signers
-//! who named it first. Each can change or revoke its name, and nobody else can take their place. A name is
-//! only ever shown with its key and its source, and with a warning if it repeats that of another key.
+//! who named it first. Each can change or revoke its name, and nobody else can take their place. A name links to
+//! the page of its key, which shows its source. It has a warning if it repeats the name of another key.
 
 use std::{
     cell::{Cell, RefCell},
@@ -43,6 +43,19 @@ pub(super) struct Name {
 }
 
 impl Name {
+    /// The name alone, in the colour of its key. A name that the key gave itself says so.
+    pub(super) fn in_place_of(&self, key: &str) -> Markup {
+        let namer = self.signers.iter().find(|signer| *signer != key);
+        let source = namer.map_or("self-named".to_owned(), |namer| format!("named by {namer}"));
+        html! {
+            span.party {
+                a.name href={ "/explorer/keys/" (key) } title={ (key) ", " (source) } { (layout::dot(key)) bdi { (self.text) } }
+                @if namer.is_none() { " " span.source { "(self-named)" } }
+                @if self.is_taken { " " span.tag.none { "another key had this name first" } }
+            }
+        }
+    }
+
     /// The name with its key and its source.
     pub(super) fn beside(&self, key: &str) -> Markup {
         html! {

@@ -10,7 +10,7 @@ use cairn_api::{
 };
 use cairn_api_types::{
     Asset,
-    registers::{AssetState, Standing},
+    registers::{AssetState, AssetStatus, Standing},
 };
 use cairn_ledger::{
     block::Place,
@@ -74,26 +74,47 @@ pub(super) fn alerts(
             (alert("Expired", &html! { p { "It was valid until " (end_of_validity(expires_ms)) ". It cannot get another owner." } }))
         }
         @if let Some(id) = &standing.frozen_by {
-            (frozen(reader, "Frozen", &html! { "The authority of its class has frozen it, so its owner cannot sell or transfer it." }, id)?)
+            @let is_recalled = reader.created(id).is_ok_and(|freeze| acts::is_of_recall(&freeze.data));
+            (frozen(reader, if is_recalled { "Recalled" } else { "Frozen" }, &html! { "The authority of its class has frozen it, so its owner cannot sell or transfer it." }, id)?)
         } @else if let Some(id) = freeze_of_only_owner(reader, asset)? {
             (frozen(reader, "Its owner is frozen", &html! { "The authority of its class has frozen the key of its owner, who cannot sell or transfer it." }, &id)?)
         }
     })
 }
 
-/// The alerts of an asset that was made from frozen ones.
+/// The verdict on an asset that has no alert for its status.
+pub(super) fn verdict(reader: &Reader, state: &AssetState) -> Markup {
+    html! {
+        @match state.status(reader.now_ms) {
+            AssetStatus::InForce if state.moved_away => p.notice { b { "Not here." } " No share of this asset is on this ledger now. Its provenance says where they went." },
+            AssetStatus::InForce => p.verdict {
+                b { "In force." }
+                @if let Some(expires_ms) = state.expires_ms { " Valid until " (end_of_validity(expires_ms)) "." }
+            },
+            AssetStatus::Retired if state.retired => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
+            _ => {}
+        }
+    }
+}
+
+/// The alerts of an asset that was made from frozen or withdrawn ones.
 pub(super) fn of_parents(reader: &Reader, state: &AssetState) -> Result<Markup, ApiError> {
+    // A freeze of the asset itself says more.
+    let frozen_parents = if state.frozen_by.is_some() { &[][..] } else { &state.frozen_parents };
     Ok(html! {
-        @for parent in state.frozen_parents.iter().take(PARENTS_MAX) {
+        @for parent in frozen_parents.iter().take(PARENTS_MAX) {
             @let text = html! {
                 "It was made from " (reader.asset(&parent.asset_id)?) ", which the authority of that class has frozen. That does not stop its transfer."
             };
             (frozen(reader, "Made from a frozen asset", &text, &parent.frozen_by)?)
         }
-        @if state.frozen_parents.len() > PARENTS_MAX {
+        @if frozen_parents.len() > PARENTS_MAX {
             p.warning { "It was made from " (state.frozen_parents.len()) " frozen assets in all." }
         }
-        @if state.parents_unchecked { p.notice { "Not all assets from which it was made are checked for freezes: they are too many, or pruned." } }
+        @for parent in state.withdrawn_parents.iter().take(PARENTS_MAX) {
+            (alert("Made from a withdrawn asset", &html! { p { "It was made from " (reader.asset(parent)?) ", which the authority of that class has withdrawn." } }))
+        }
+        @if state.parents_unchecked { p.notice { "Not all assets from which it was made are checked for freezes: they are too many, pruned, or on another ledger." } }
     })
 }
 
@@ -146,9 +167,10 @@ pub(super) fn words(state: &AssetState, now_ms: u64) -> Vec<&'static str> {
     let all = [
         ("withdrawn", state.withdrawn_by.is_some()),
         ("no longer valid", state.deleted && state.withdrawn_by.is_none()),
-        ("expired", state.expires_ms.is_some_and(|it| it <= now_ms)),
+        ("expired", !state.retired && state.expires_ms.is_some_and(|it| it <= now_ms)),
         ("frozen", state.frozen_by.is_some()),
-        ("from a frozen asset", !state.frozen_parents.is_empty()),
+        ("from a frozen asset", state.frozen_by.is_none() && !state.frozen_parents.is_empty()),
+        ("from a withdrawn asset", !state.withdrawn_parents.is_empty()),
     ];
     all.into_iter().filter_map(|(word, applies)| applies.then_some(word)).collect()
 }
@@ -208,7 +230,7 @@ fn frozen(
 }
 
 /// An expiry at midnight is the end of the day before.
-fn end_of_validity(expires_ms: u64) -> Markup {
+pub(super) fn end_of_validity(expires_ms: u64) -> Markup {
     layout::time(expires_ms.saturating_sub(expires_ms.is_multiple_of(DAY_MS).into()))
 }
 

@@ -15,7 +15,7 @@ use cairn_api::{
 use cairn_api_types::{
     Asset, Raw,
     erasures::Erased,
-    registers::{AssetState, Record, Standing},
+    registers::{AssetState, AssetStatus, Record, Standing},
 };
 use cairn_base::clock;
 use cairn_ledger::{
@@ -26,7 +26,7 @@ use cairn_ledger::{
     terms::Subject,
 };
 use cairn_query::Query;
-use cairn_search::Selection;
+use cairn_search::{Search, Selection};
 use maud::{Markup, html};
 
 use crate::{
@@ -168,7 +168,45 @@ impl Reader {
 
     /// What has ended or stops an asset, and who wrote its data.
     pub(super) fn state(&self, asset: &Asset) -> Result<AssetState, ApiError> {
-        Ok(self.states.borrow_mut().state(self.query(), asset, self.height)?.unwrap_or_default())
+        let judged = self.states.borrow_mut().judge(self.query(), asset, self.height)?;
+        Ok(judged.state.unwrap_or_default())
+    }
+
+    /// The same for an attestation.
+    pub(super) fn attestation_state(&self, id: TransactionId) -> Result<AssetState, ApiError> {
+        let judged = self.states.borrow().judge_attestation(self.query(), id, self.height)?;
+        Ok(judged.state.unwrap_or_default())
+    }
+
+    pub(super) fn attestation_status(&self, id: TransactionId) -> Result<AssetStatus, ApiError> {
+        Ok(self.attestation_state(id)?.status(self.now_ms))
+    }
+
+    /// The height of the search index, or that of the page if there is no index.
+    pub(super) fn indexed_or_all(&self) -> Height {
+        self.indexed.unwrap_or(self.height)
+    }
+
+    /// The result of several searches up to [`Self::indexed_or_all`]; `None` while the index is not available.
+    pub(super) fn with_search<T>(
+        &self,
+        read: impl FnOnce(&Search) -> Result<T, ApiError>,
+    ) -> Result<Option<T>, ApiError> {
+        self.has_searched.set(true);
+        if self.indexed.is_none() { Ok(None) } else { available(read(&self.api.search)) }
+    }
+
+    /// A warning if the filter of a selection, whose page this is, could not judge some rows.
+    pub(super) fn unseen(
+        &self,
+        selection: &Selection,
+        page: &cairn_search::Page,
+    ) -> Result<Markup, ApiError> {
+        let selection = Selection { as_of: self.indexed_or_all(), ..selection.clone() };
+        let warning = self.api.search.unseen(&selection, Some(page))?.warning();
+        Ok(
+            html! { @if let Some(text) = warning { p.warning role="alert" { "Note that " (text) "." } } },
+        )
     }
 
     /// The number of rows in all pages of [`Self::select`], unless it cannot be known cheaply.
@@ -221,8 +259,17 @@ impl Reader {
             .then(|| format!("This validator is building its search index: {lack}."))
     }
 
-    /// A key, with its name and the source of that name.
+    /// A key, behind its name if it has one. Paper has no links, and shows both.
     pub(super) fn key(&self, key: &impl ToString) -> Markup {
+        if self.is_paper {
+            return self.key_with_source(key);
+        }
+        let key = key.to_string();
+        self.names.of(self, &key).map_or_else(|| layout::key(&key), |name| name.in_place_of(&key))
+    }
+
+    /// A key, with its name and the source of that name.
+    pub(super) fn key_with_source(&self, key: &impl ToString) -> Markup {
         let key = key.to_string();
         self.names.of(self, &key).map_or_else(|| layout::key(&key), |name| name.beside(&key))
     }

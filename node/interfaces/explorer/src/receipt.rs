@@ -6,7 +6,7 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
-use cairn_api::{ApiState, PathSegment, pages::ApiError};
+use cairn_api::{ApiState, PathSegment, pages::ApiError, reads::stored::StoredTransaction};
 use cairn_base::text::bare;
 use cairn_ledger::{block::Place, ids::TransactionId, terms::Subject};
 use cairn_query::Decision;
@@ -40,11 +40,13 @@ pub(super) async fn page(
         };
         let (Decision::Committed(place) | Decision::Refused(place, _)) = &decision;
         (reader.is_paper, reader.height) = (true, reader.height.max(place.height));
-        Ok(Page::new(
-            "Receipt",
-            reader.height,
-            sheet(&id, &facts(reader, &id, &decision)?, &address),
-        ))
+        let is_retirement = match &decision {
+            Decision::Committed(place) => is_retirement(reader, *place)?,
+            Decision::Refused(..) => false,
+        };
+        let title = if is_retirement { "Certificate of retirement" } else { "Receipt" };
+        let facts = facts(reader, &id, &decision)?;
+        Ok(Page::new(title, reader.height, sheet(title, &id, &facts, &address)))
     });
     respond(&api, page.await)
 }
@@ -56,9 +58,23 @@ pub(super) fn download(id: &TransactionId) -> Markup {
     }
 }
 
-fn sheet(id: &TransactionId, facts: &Markup, address: &str) -> Markup {
+/// Whether the owners of an asset have retired shares, and made nothing from them.
+fn is_retirement(reader: &Reader, place: Place) -> Result<bool, ApiError> {
+    let StoredTransaction { terms, register, id, .. } =
+        &StoredTransaction::read(reader.query(), place, None)?;
+    let is_by_owners = register.authority.is_none() && register.revision.is_none();
+    if terms.retire.is_none() || !is_by_owners {
+        return Ok(false);
+    }
+    let event = Event::at(reader, place)?;
+    Ok(event.0.iter().all(|effect| {
+        effect.step.terms.parents.is_empty() && (effect.step.id != *id || effect.has_shares())
+    }))
+}
+
+fn sheet(title: &str, id: &TransactionId, facts: &Markup, address: &str) -> Markup {
     html! {
-        h1 { "Receipt" }
+        h1 { (title) }
         div.receipt {
             dl.facts { (facts) }
             figure #qr-code { (qr_code(address)) figcaption { code { (address) } } }
@@ -119,6 +135,9 @@ fn content(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
                     None => { "issued by " (reader.keys(&asset.issuers)) }
                 }
             }
+        }
+        @if is_retirement(reader, place)? && effect.asset.home.is_none() {
+            dt { "Its data" } dd { (reader.data(&effect.asset.id, &effect.asset.data, effect.asset.erased.as_ref())) }
         }
         @if let Some(Subject::Asset(id)) = effect.asset.about { dt { "About" } dd { code { (id) } } }
         @for (heading, part) in effect.contents(reader)? { dt { (heading) } dd { (part) } }

@@ -2,7 +2,7 @@
 
 use cairn_api::reads::owners::Owners;
 use cairn_ledger::{
-    class::{Authority, Class, Comparison, Power, RegisterRules, UniqueField},
+    class::{Authority, Class, Comparison, Power, Receivers, RegisterRules, UniqueField},
     ids::PublicKey,
 };
 use maud::{Markup, html};
@@ -64,6 +64,15 @@ pub(super) fn rules(reader: &Reader, class: &Class, rules: &RegisterRules) -> Ma
         @if let Some(path) = &rules.conserved_field {
             dt { "Conserved" } dd { "The parts of a split together have at most the " (field(path)) " of what they are made from." }
         }
+        @if rules.conserved_amounts {
+            dt { "Conserved" } dd { "The parts of a split together have at most the amount of what they are made from." }
+        }
+        @match &rules.receivers {
+            Receivers::Signing => { dt { "Receivers" } dd { "Nobody gets an asset without signing for it." } }
+            Receivers::Attested(class) => { dt { "Receivers" } dd { "Only keys with a statement in force of " (layout::class(class)) "." } }
+            _ => {}
+        }
+        @if rules.admits { dt { "Admissions" } dd { "Its statements about keys admit them as receivers of other classes." } }
         @if rules.custody { dt { "Custody" } dd { "An asset can have a custodian, who has it in care. That gives no right to transfer it." } }
     }
 }

@@ -164,6 +164,7 @@ impl Table {
         Ok(html! {
             (self.form(&columns))
             @if let Some(reading) = &self.reading { p #reading role="status" { "Read as: " bdi { (reading) } } }
+            (reader.unseen(&selection, &page)?)
             @for doubt in &self.doubts { p.warning role="alert" { "These rows may be wrong: " bdi { (doubt) } } }
             p.pages.tools {
                 @if let Some(count) = reader.count(selection) { b { (layout::count(count, one, many)) } }

@@ -6,9 +6,9 @@ use axum::{extract::State, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, KnownStatus, read_status},
-    reads::stored::StoredTransaction,
+    reads::{state::StateReader, stored::StoredTransaction},
 };
-use cairn_api_types::AssetKind;
+use cairn_api_types::{Asset, AssetKind, DecisionTime, registers::AssetStatus};
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place, erasure::mark_of, execution::Outcome, ids::TransactionId,
@@ -123,19 +123,46 @@ fn without_history(reader: &Reader, place: Place, cause: &ApiError) -> Result<Pa
     Ok(Page::new("Committed", reader.height, content))
 }
 
-/// Names the assets of an event that have no class or are stopped by now, and its statements that are revoked by now.
+/// Names the assets of an event that have no class or were stopped at its block, what has stopped them since, and its
+/// statements that have ended.
 pub(super) fn warnings(reader: &Reader, event: &Event) -> Result<Markup, ApiError> {
     Ok(html! {
         @for asset in event.assets() {
             (asset::warning(asset))
-            @let tags = passport::tags(reader, &asset.id)?;
-            @if !tags.0.is_empty() { p.warning { "At block " (reader.height) ", " (reader.asset(&asset.id)?) " is" (tags) } }
+            (judged(reader, asset, event.0[0].step.decided)?)
         }
         @for Effect { step, .. } in event.0.iter().filter(|it| it.step.terms.about.is_some() && it.act.is_none()) {
-            @match step.outputs.first().and_then(|(output, _)| output.spent_by) {
-                Some(by) => p.warning { b { "The statement is revoked" } ": " (layout::transaction(&by)) },
-                None => p.muted { "The statement is not revoked at block " (reader.height) ". The ledger proves who made it, not that it is true." },
+            @let state = reader.attestation_state(step.id)?;
+            @match (step.outputs.first().and_then(|(output, _)| output.spent_by), state.expires_ms) {
+                (Some(by), _) if state.withdrawn_by.is_some() => p.warning { b { "The authority has withdrawn the statement" } ": " (layout::transaction(&by)) },
+                (Some(by), _) => p.warning { b { "The statement is revoked" } ": " (layout::transaction(&by)) },
+                (None, Some(expires_ms)) if state.status(reader.now_ms) == AssetStatus::Expired => {
+                    p.warning { b { "The statement is expired." } " It was valid until " (passport::end_of_validity(expires_ms)) "." }
+                }
+                (None, _) => p.muted { "The statement is not revoked at block " (reader.height) ". The ledger proves who made it, not that it is true." },
             }
+        }
+    })
+}
+
+/// An event is judged at its own block. An expiry that came later says nothing against it.
+fn judged(reader: &Reader, asset: &Asset, decided: DecisionTime) -> Result<Markup, ApiError> {
+    let then = StateReader::default().judge(reader.query(), asset, decided.height)?.state;
+    let mut then = then.unwrap_or_default();
+    // The last shares can be retired late too.
+    then.retired = false;
+    let words = passport::words(&then, decided.time_ms);
+    let mut later = passport::words(&reader.state(asset)?, decided.time_ms);
+    later.retain(|word| !words.contains(word));
+    Ok(html! {
+        @if !words.is_empty() {
+            p.warning { "At its block, " (reader.asset(&asset.id)?) " was" @for word in words { " " (passport::tag(word)) } }
+        }
+        @if let Some(expires_ms) = then.expires_ms {
+            p.muted { "Valid until " (passport::end_of_validity(expires_ms)) @if expires_ms <= decided.time_ms { ", so this was late." } @else { ", so this was in time." } }
+        }
+        @if !later.is_empty() {
+            p.warning { "At block " (reader.height) ", " (reader.asset(&asset.id)?) " is" @for word in later { " " (passport::tag(word)) } }
         }
     })
 }

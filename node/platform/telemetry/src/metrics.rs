@@ -26,7 +26,7 @@ const TRANSACTIONS: &[f64] = &[1.0, 4.0, 16.0, 64.0, 128.0, 256.0, 512.0, 1024.0
 const ROUNDS: &[f64] = &[1.0, 2.0, 3.0, 4.0, 6.0, 10.0];
 
 /// Maximum number of routes of all ports, including "other".
-const ROUTES: usize = 111;
+const ROUTES: usize = 114;
 
 /// Maximum number of sinks in one node.
 pub const SINKS_MAX: usize = 18;
@@ -481,7 +481,7 @@ mod tests {
         cairn_metrics::assert_sound(metrics.described(), "cairn_");
         // With 31 validators, every route with every status, and every kind of failure of TiKV.
         let series: usize = metrics.described().iter().map(Described::series_max).sum();
-        assert!(series < 6000, "{series} series");
+        assert!(series < 6200, "{series} series");
     }
 
     #[test]

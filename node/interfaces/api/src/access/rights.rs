@@ -89,6 +89,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_manual_marks_each_post_that_only_reads() {
+        let page = include_str!("../../../../../docs/reference/api-v2.md");
+        let posts = page.split("`POST ").filter_map(|rest| rest.split_once('`'));
+        let marked = posts.filter(|(_, after)| after.starts_with(" †")).map(|(path, _)| path);
+        let sorted = std::collections::BTreeSet::<&str>::from_iter;
+        assert_eq!(sorted(Vec::from_iter(marked)), sorted(READS_BY_POST.to_vec()));
+    }
+
+    #[test]
     fn submitting_needs_the_right_to_write() {
         #[rustfmt::skip]
         let table = [

@@ -45,6 +45,7 @@ const REGISTER_RULES_THAT_READ_ENTRIES: &[RegisterRule] = &[
     RegisterRule::CustodySigner,
     RegisterRule::NumberTaken,
     RegisterRule::RecordEditor,
+    RegisterRule::ClassReceiver,
 ];
 
 /// A transaction that admission rejected.

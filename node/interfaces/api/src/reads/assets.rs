@@ -151,31 +151,56 @@ pub(super) fn asset_from_creation(
     })
 }
 
+/// The unspent outputs of an asset on this ledger.
+pub(super) enum Circulation {
+    Some,
+    /// `has_moved` says whether shares have ever left for another ledger, or come from one.
+    None {
+        has_moved: bool,
+    },
+    /// Its newest transactions do not show it.
+    Unknown,
+}
+
 /// Whether an asset has an unspent output on this ledger. `None` if its newest transactions do not show that.
 pub fn is_circulating(
     query: &Query,
     id: &TransactionId,
     as_of: Height,
 ) -> Result<Option<bool>, StoreError> {
+    Ok(match circulation(query, id, as_of)? {
+        Circulation::Some => Some(true),
+        Circulation::None { .. } => Some(false),
+        Circulation::Unknown => None,
+    })
+}
+
+pub(super) fn circulation(
+    query: &Query,
+    id: &TransactionId,
+    as_of: Height,
+) -> Result<Circulation, StoreError> {
     // The last transaction is enough, unless it retires or locks all that it spends.
     let mut after = None;
     let mut bytes = 0;
+    let mut has_moved = false;
     while bytes < CIRCULATION_BYTES_MAX {
         let previous = AssetRange { to: as_of, newest_first: true, after, most: 1 };
         let Some(place) = query.transactions_along(id, &previous)?.pop() else {
-            return Ok(Some(false));
+            return Ok(Circulation::None { has_moved });
         };
         let stored = StoredTransaction::read(query, place, None)?;
         let spenders = query.spenders(stored.references(), as_of)?;
         for (output, spender) in stored.outputs.iter().zip(spenders) {
             if spender.is_none() && !output.retired && output.moved_to.is_none() {
-                return Ok(Some(true));
+                return Ok(Circulation::Some);
             }
         }
+        has_moved |= stored.terms.lock.is_some() || stored.terms.payout().is_some();
         after = Some(place);
         bytes += stored.size_bytes;
     }
-    Ok(None)
+    Ok(Circulation::Unknown)
 }
 
 /// A part of the history of an asset.

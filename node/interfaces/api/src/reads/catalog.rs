@@ -79,9 +79,9 @@ pub fn parsed_at(query: &Query, place: Place) -> Result<Parsed, StoreError> {
     transaction::parse_stored(query.body_of(place)?).map_err(|refusal| unreadable(place, refusal))
 }
 
-/// Lets the filter and the order of a selection compare decimal fields as numbers. The schemas of the selected class,
+/// Lets the filter and the order of a selection compare decimals and times as such. The schemas of the selected class,
 /// or those of the selected asset, say which fields these are.
-pub fn compare_decimals(
+pub fn apply_types(
     query: &Query,
     selection: &mut Selection,
     as_of: Height,
@@ -99,10 +99,6 @@ pub fn compare_decimals(
         (None, None) => None,
     };
     // The registry keeps only classes that the rules have parsed, so `parse` is not expected to fail.
-    if let Some(class) = class
-        && let Ok(definition) = class.parse()
-    {
-        selection.compare_decimals(&definition);
-    }
+    selection.apply_types(class.and_then(|class| class.parse().ok()).as_ref());
     Ok(())
 }

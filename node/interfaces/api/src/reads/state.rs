@@ -1,4 +1,5 @@
-//! The state of assets: their freezes, expiry, withdrawal and last revision.
+//! The state and the status of assets and attestations: their freezes, expiry, end and last revision, and those of the
+//! assets from which they were made.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -7,21 +8,26 @@ use std::{
 
 use cairn_api_types::{
     Asset, AssetClass, AssetKind,
-    registers::{AssetState, FrozenParent},
+    accounts::BalanceEntry,
+    registers::{AssetState, AssetStatus, FrozenParent},
 };
+use cairn_base::clock;
 use cairn_ledger::{
     class::{Power, RegisterRules},
-    ids::{Height, TransactionId},
+    ids::{Height, OutputReference, TransactionId},
     register::Series,
+    registry::Kind,
     terms::Subject,
 };
 use cairn_query::{AssetRange, Query, StoreError};
 
 use super::{
-    assets::{creation_place, is_circulating},
+    assets::{Circulation, circulation, creation_place},
     records::revision_at,
     stored::StoredTransaction,
+    unspent,
 };
+use crate::{Api, certified};
 
 /// Maximum number of ancestors that are checked for freezes, the nearest first. Each costs a read of its CREATE.
 const ANCESTORS_MAX: usize = 256;
@@ -29,11 +35,34 @@ const ANCESTORS_MAX: usize = 256;
 /// Reads the states of the assets of one answer, which has one height. It reads each class and each ancestor once.
 #[derive(Clone, Debug, Default)]
 pub struct StateReader {
+    answer: Answer,
     rules: HashMap<ClassKey, Arc<RegisterRules>>,
     /// `None` for an ancestor that is pruned.
     ancestors: HashMap<TransactionId, Option<Ancestor>>,
     /// Bytes of transactions that were read for ancestors.
     ancestor_bytes: usize,
+}
+
+/// All validators must give the same bytes for a certified answer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Answer {
+    #[default]
+    Ordinary,
+    /// It goes by the time of its block.
+    Certified,
+    /// Some validators may run a release that knows no status.
+    CertifiedWithoutStatus,
+}
+
+/// What an answer adds to an asset or an attestation.
+#[derive(Clone, Debug, Default, serde::Serialize)]
+pub struct Judged {
+    /// `None` if all its fields have their defaults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<AssetState>,
+    /// `None` for a declaration, a freeze and a handover.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<AssetStatus>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -45,56 +74,231 @@ struct ClassKey {
 #[derive(Clone, Debug, Default)]
 struct Ancestor {
     frozen_by: Option<TransactionId>,
+    is_withdrawn: bool,
+    /// The parents of a voucher stay at its home.
+    is_voucher: bool,
     parents: Vec<TransactionId>,
 }
 
 impl StateReader {
-    /// The state of an asset. `None` if all its fields have their defaults, as for a statement or a declaration, and
-    /// before protocol 4.
-    pub fn state(
+    /// The reader for the request that this task answers.
+    pub(crate) fn for_request(api: &Api) -> Self {
+        let answer = match certified::pinned_height() {
+            None => Answer::Ordinary,
+            Some(_) if api.query.history().rules().certifies_status() => Answer::Certified,
+            Some(_) => Answer::CertifiedWithoutStatus,
+        };
+        Self { answer, ..Self::default() }
+    }
+
+    /// The state and the status of an asset or an attestation.
+    pub fn judge(
         &mut self,
         query: &Query,
         asset: &Asset,
         as_of: Height,
-    ) -> Result<Option<AssetState>, StoreError> {
-        if asset.kind != AssetKind::Asset || !query.history().rules().has_registers() {
+    ) -> Result<Judged, StoreError> {
+        match asset.kind {
+            AssetKind::Asset => {
+                let state = self.asset_state(query, asset, as_of)?;
+                self.with_status(query, state, as_of)
+            }
+            AssetKind::Statement => self.judge_attestation(query, asset.id, as_of),
+            _ => Ok(Judged::default()),
+        }
+    }
+
+    /// The same for a statement, by its id. It reads a block only if the statement has ended.
+    pub fn judge_attestation(
+        &self,
+        query: &Query,
+        id: TransactionId,
+        as_of: Height,
+    ) -> Result<Judged, StoreError> {
+        let (kind, figures) = query
+            .in_registry(|registry, view| (registry.kind(view, id), registry.figures(view, id)))?;
+        if !matches!(kind, Kind::Statement) || !self.has_status() {
+            return Ok(Judged::default());
+        }
+        let mut state = AssetState::default();
+        state.expires_ms = figures.expires_ms;
+        let output = OutputReference { transaction: id, index: 0 };
+        if let Some(end) = query.spenders(vec![output], as_of)?.remove(0) {
+            let rules =
+                query.in_registry(|registry, view| registry.rules_of_attestation(view, id))?;
+            if rules.is_some_and(|rules| rules.grants(Power::Withdraw))
+                && let Some(place) = query.committed_at(&end, as_of)?
+                && StoredTransaction::read(query, place, None)?.register.authority.is_some()
+            {
+                state.withdrawn_by = Some(end);
+            }
+            state.retired = state.withdrawn_by.is_none();
+        }
+        self.with_status(query, state, as_of)
+    }
+
+    /// Whether an attestation is in force. It reads no block.
+    pub(crate) fn is_in_force(
+        &self,
+        query: &Query,
+        attestation: TransactionId,
+        as_of: Height,
+    ) -> Result<bool, StoreError> {
+        let output = OutputReference { transaction: attestation, index: 0 };
+        Ok(query.spenders(vec![output], as_of)?[0].is_none()
+            && self.judge_attestation(query, attestation, as_of)?.status
+                == Some(AssetStatus::InForce))
+    }
+
+    /// The status of the shares in a balance. A balance needs no block, so it neither fails nor waits for one.
+    pub(crate) fn status_of_balance(
+        &mut self,
+        query: &Query,
+        entry: &BalanceEntry,
+        as_of: Height,
+    ) -> Result<Option<AssetStatus>, StoreError> {
+        // Validators that prune sign a certified balance too.
+        if self.answer != Answer::Ordinary {
             return Ok(None);
         }
         let mut state = AssetState::default();
-        self.add_frozen_ancestors(query, asset, as_of, &mut state)?;
-        // A voucher has no CREATE on this shard. The registry has recorded its class at its first arrival.
-        let rules = match (&asset.class, asset.home) {
-            (_, Some(_)) => Arc::new(query.rules_of_asset(asset.id)?),
-            (Some(class), None) => self.class_rules(query, class)?,
-            (None, None) => Arc::default(),
+        (state.frozen_by, state.expires_ms) = (entry.frozen_by, entry.expires_ms);
+        let mut judge = || {
+            if query.history().rules().has_registers()
+                && let Some(place) = query.committed_at(&entry.balance.asset_id, as_of)?
+            {
+                if place.height <= query.dropped_to() {
+                    state.parents_unchecked = true;
+                } else {
+                    let parents = StoredTransaction::read(query, place, None)?.terms.parents;
+                    self.add_ancestors(query, parents, as_of, &mut state)?;
+                }
+            }
+            self.status(query, &state, as_of)
         };
-        state.decimals = rules.decimals;
-        state.frozen_by = freeze_in_force(query, asset.id, asset.class.as_ref(), as_of)?;
-        if rules.expires_field.is_some() {
-            // Only the CREATE writes the expiry, so this read needs no height.
-            let figures = query.in_registry(|registry, view| registry.figures(view, asset.id))?;
-            state.expires_ms = figures.expires_ms;
+        match judge() {
+            Err(
+                StoreError::Pruned { .. } | StoreError::Unreachable(_) | StoreError::Damaged { .. },
+            ) => {
+                state.parents_unchecked = true;
+                Ok(Some(state.status(clock::unix_ms())))
+            }
+            status => status.map(Some),
         }
-        // The withdrawal of a record is its last revision, which is read below.
-        if !rules.records && rules.grants(Power::Withdraw) {
-            state.withdrawn_by = last_withdrawal(query, asset.id, as_of)?;
-        }
-        if rules.records
-            && let Some(last) = query.last_series_entry(Series::Revisions(asset.id), as_of)?
-        {
-            let record = revision_at(query, last.place, None)?.value;
-            state.withdrawn_by = record.withdrawn.then_some(last.id);
-            state.deleted = record.deleted;
-            state.revision = Some(last.number);
-            state.revision_id = Some(last.id);
-            state.written_by = record.signers;
-        }
-        Ok((state != AssetState::default()).then_some(state))
     }
 
     /// The bytes that were read for ancestors since the last call.
     pub(crate) fn take_ancestor_bytes(&mut self) -> usize {
         std::mem::take(&mut self.ancestor_bytes)
+    }
+
+    fn has_status(&self) -> bool {
+        self.answer != Answer::CertifiedWithoutStatus
+    }
+
+    fn with_status(
+        &self,
+        query: &Query,
+        state: AssetState,
+        as_of: Height,
+    ) -> Result<Judged, StoreError> {
+        let status = self.has_status().then(|| self.status(query, &state, as_of)).transpose()?;
+        Ok(Judged { state: (state != AssetState::default()).then_some(state), status })
+    }
+
+    /// An answer about the last block goes by the clock, because that block can be days old on an idle chain.
+    fn status(
+        &self,
+        query: &Query,
+        state: &AssetState,
+        as_of: Height,
+    ) -> Result<AssetStatus, StoreError> {
+        if state.expires_ms.is_none() {
+            return Ok(state.status(0));
+        }
+        let is_present = self.answer == Answer::Ordinary && as_of >= query.height();
+        let clock_ms = if is_present { clock::unix_ms() } else { 0 };
+        Ok(state.status(query.time_of(as_of)?.max(clock_ms)))
+    }
+
+    fn asset_state(
+        &mut self,
+        query: &Query,
+        asset: &Asset,
+        as_of: Height,
+    ) -> Result<AssetState, StoreError> {
+        let mut state = AssetState::default();
+        let protocol = query.history().rules();
+        let mut rules = Arc::<RegisterRules>::default();
+        if protocol.has_registers() {
+            self.add_ancestors(query, asset.parents.clone(), as_of, &mut state)?;
+            // A voucher has no CREATE on this shard. The registry has recorded its class at its first arrival.
+            match (&asset.class, asset.home) {
+                (_, Some(_)) => rules = Arc::new(query.rules_of_asset(asset.id)?),
+                (Some(class), None) => rules = self.class_rules(query, class)?,
+                (None, None) => {}
+            }
+            state.decimals = rules.decimals;
+            state.frozen_by = freeze_in_force(query, asset.id, asset.class.as_ref(), as_of)?;
+        }
+        if rules.expires_field.is_some() {
+            // Only the CREATE writes the expiry, so this read needs no height.
+            let figures = query.in_registry(|registry, view| registry.figures(view, asset.id))?;
+            state.expires_ms = figures.expires_ms;
+        }
+        if rules.records {
+            if let Some(last) = query.last_series_entry(Series::Revisions(asset.id), as_of)? {
+                let record = revision_at(query, last.place, None)?.value;
+                state.withdrawn_by = record.withdrawn.then_some(last.id);
+                state.deleted = record.deleted;
+                state.revision = Some(last.number);
+                state.revision_id = Some(last.id);
+                state.written_by = record.signers;
+            }
+        } else if protocol.has_terms() && (self.has_status() || rules.grants(Power::Withdraw)) {
+            match self.end_of(query, asset.id, as_of)? {
+                Some(End::Withdrawn(withdrawal)) => state.withdrawn_by = Some(withdrawal),
+                Some(End::Retired) => state.retired = self.has_status(),
+                Some(End::MovedAway) => state.moved_away = self.has_status(),
+                None => {}
+            }
+        }
+        Ok(state)
+    }
+
+    /// How the last shares of an asset have left this ledger; `None` while it has some.
+    fn end_of(
+        &self,
+        query: &Query,
+        asset: TransactionId,
+        as_of: Height,
+    ) -> Result<Option<End>, StoreError> {
+        // Many assets never move. One read of the state shows that, and saves that of their last transaction.
+        let first_output = OutputReference { transaction: asset, index: 0 };
+        if query.committed_at(&asset, as_of)?.is_some()
+            && query.spenders(vec![first_output], as_of)?[0].is_none()
+        {
+            return Ok(None);
+        }
+        let has_moved = match circulation(query, &asset, as_of)? {
+            Circulation::Some => return Ok(None),
+            Circulation::None { has_moved } => has_moved,
+            Circulation::Unknown if !self.has_status() => return Ok(None),
+            Circulation::Unknown => {
+                if !unspent::list_by_asset(query, asset, as_of, 0)?.is_complete {
+                    return Ok(None);
+                }
+                query.is_linked()? && !query.rules_of_asset(asset)?.stays_at_home()
+            }
+        };
+        let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
+        let Some(place) = query.transactions_along(&asset, &newest)?.pop() else { return Ok(None) };
+        let last = StoredTransaction::read(query, place, None)?;
+        Ok(Some(match last.register.authority {
+            Some(authority) if authority.act == Power::Withdraw => End::Withdrawn(last.id),
+            _ if has_moved => End::MovedAway,
+            _ => End::Retired,
+        }))
     }
 
     fn class_rules(
@@ -111,15 +315,15 @@ impl StateReader {
         Ok(rules)
     }
 
-    /// Adds the frozen ancestors of an asset: the parents from which it was split, their parents, and so on.
-    fn add_frozen_ancestors(
+    /// Adds the frozen and the withdrawn ones among these parents, their parents, and so on.
+    fn add_ancestors(
         &mut self,
         query: &Query,
-        asset: &Asset,
+        parents: Vec<TransactionId>,
         as_of: Height,
         state: &mut AssetState,
     ) -> Result<(), StoreError> {
-        let mut unvisited = VecDeque::from(asset.parents.clone());
+        let mut unvisited = VecDeque::from(parents);
         let mut seen = HashSet::new();
         while let Some(id) = unvisited.pop_front() {
             if !seen.insert(id) {
@@ -130,9 +334,13 @@ impl StateReader {
                 break;
             }
             match self.cached_ancestor(query, id, as_of)? {
-                Some(Ancestor { frozen_by, parents }) => {
+                Some(Ancestor { frozen_by, is_withdrawn, is_voucher, parents }) => {
+                    state.parents_unchecked |= is_voucher && self.has_status();
                     if let Some(freeze) = frozen_by {
                         state.frozen_parents.push(FrozenParent::new(id, freeze));
+                    }
+                    if is_withdrawn {
+                        state.withdrawn_parents.push(id);
                     }
                     unvisited.extend(parents);
                 }
@@ -173,9 +381,24 @@ impl StateReader {
         };
         let stored = StoredTransaction::read(query, place, None)?;
         self.ancestor_bytes += stored.size_bytes;
-        let frozen_by = freeze_in_force(query, id, AssetClass::of(&stored.terms).as_ref(), as_of)?;
-        Ok(Ancestor { frozen_by, parents: stored.terms.parents })
+        let class = AssetClass::of(&stored.terms);
+        let frozen_by = freeze_in_force(query, id, class.as_ref(), as_of)?;
+        let is_withdrawn = match &class {
+            Some(class) if self.has_status() => {
+                self.class_rules(query, class)?.grants(Power::Withdraw)
+                    && matches!(self.end_of(query, id, as_of)?, Some(End::Withdrawn(_)))
+            }
+            Some(_) | None => false,
+        };
+        let is_voucher = stored.terms.payout().is_some();
+        Ok(Ancestor { frozen_by, is_withdrawn, is_voucher, parents: stored.terms.parents })
     }
+}
+
+enum End {
+    Retired,
+    Withdrawn(TransactionId),
+    MovedAway,
 }
 
 /// The id of the freeze that stops an asset. A freeze counts only if the asset's rules grant the power to freeze.
@@ -192,19 +415,4 @@ pub(crate) fn freeze_in_force(
         }
         Some(_) | None => Ok(None),
     }
-}
-
-/// The last transaction of an asset, if it is a withdrawal that has left no share.
-fn last_withdrawal(
-    query: &Query,
-    asset: TransactionId,
-    as_of: Height,
-) -> Result<Option<TransactionId>, StoreError> {
-    let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
-    let Some(place) = query.transactions_along(&asset, &newest)?.pop() else { return Ok(None) };
-    let last = StoredTransaction::read(query, place, None)?;
-    let is_withdrawal =
-        last.register.authority.is_some_and(|authority| authority.act == Power::Withdraw);
-    let is_gone = is_withdrawal && is_circulating(query, &asset, as_of)? == Some(false);
-    Ok(is_gone.then_some(last.id))
 }

@@ -8,7 +8,7 @@ use cairn_api_types::{
     AssetOrigin,
     accounts::{
         AccountPage, AccountStatement, Amounts, Balance, BalanceEntry, Cutoff, Holding, Movement,
-        OpenEscrow, StatementEntry, Supply, SupplyAt,
+        OpenEscrow, Retirements, StatementEntry, Supply, SupplyAt,
     },
     schema,
 };
@@ -32,7 +32,7 @@ use crate::{
     error::ApiError,
     reads::{
         PAGE_BYTES_MAX, asset_ids::missing_asset_error, assets::creation_place, entries,
-        units::WithDecimals,
+        state::StateReader, units::WithDecimals,
     },
     with_height,
 };
@@ -99,13 +99,19 @@ async fn get_balances(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, 
     let as_of = request.cutoff.as_of;
 
     let Listed { items: balances, next } = read_balances(api, &mut request, owner, asset).await?;
+    let mut states = StateReader::for_request(api);
     let completing = api.read_blocking(move |query| {
-        let read_row = |balance: &Balance| match &class {
+        let read_row = |states: &mut StateReader, balance: &Balance| match &class {
             Some(class) if !is_of_class(query, balance.asset_id, class)? => Ok(None),
-            _ => BalanceRow::read(query, owner, *balance, as_of, with_holding).map(Some),
+            _ => {
+                let mut row = BalanceRow::read(query, owner, *balance, as_of, with_holding)?;
+                row.entry.status = states.status_of_balance(query, &row.entry, as_of)?;
+                Ok(Some(row))
+            }
         };
-        let _scope = query.rehearse(&balances, |balance| read_row(balance));
-        let rows = balances.iter().filter_map(|balance| read_row(balance).transpose());
+        let mut copy = states.clone();
+        let _scope = query.rehearse(&balances, |balance| read_row(&mut copy, balance));
+        let rows = balances.iter().filter_map(|balance| read_row(&mut states, balance).transpose());
         Ok(rows.collect::<Result<Vec<_>, StoreError>>()?)
     });
     let items = completing.await?;
@@ -390,9 +396,17 @@ async fn get_holders(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, Ap
     Ok(request.page_response(Listed { items, next }))
 }
 
+#[derive(Serialize)]
+struct SupplyAnswer {
+    #[serde(flatten)]
+    supply: SupplyAt,
+    #[serde(flatten)]
+    retirements: Option<Retirements>,
+}
+
 /// The supply of an asset
 ///
-/// Its issued, retired, moved and circulating shares. All are zero before its creation, and for statements,
+/// Its issued, retired, withdrawn, moved and circulating shares. All are zero before its creation, and for statements,
 /// declarations and elections.
 #[utoipa::path(
     get,
@@ -414,11 +428,21 @@ async fn get_supply(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, Api
     let cutoff = AccountRequest::parse(api, uri, &[]).await?.cutoff;
     let asset_id = parse_id_in_path(id)?;
     check_asset_exists(api, asset_id).await?;
-    let supply =
-        api.read_accounts(cutoff.as_of, move |accounts| accounts.supply(&asset_id)).await?;
+    let reading = api.read_accounts(cutoff.as_of, move |accounts| {
+        Ok((accounts.supply(&asset_id)?, accounts.withdrawn(&asset_id)?))
+    });
+    let (supply, withdrawn) = reading.await?;
     let supply = supply.unwrap_or(Supply { asset_id, ..Supply::default() });
     let decimals = read_decimals(api, asset_id).await?;
-    let item = SupplyAt { cutoff, supply };
+    let mut retirements = Retirements::default();
+    retirements.withdrawn = withdrawn;
+    retirements.retired_by_owners = supply.retired - withdrawn;
+    // Validators of earlier releases must agree on a certified answer.
+    let may_add = pinned_height().is_none() || api.query.history().rules().certifies_status();
+    let item = SupplyAnswer {
+        supply: SupplyAt { cutoff, supply },
+        retirements: may_add.then_some(retirements),
+    };
     Ok(with_height(cutoff.as_of, Json(WithDecimals { item, decimals })))
 }
 

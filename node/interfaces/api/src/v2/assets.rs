@@ -8,9 +8,7 @@ use axum::{
     http::{StatusCode, Uri},
     response::Response,
 };
-use cairn_api_types::{
-    AssetNow, Holder, LastTransaction, Page, Reference, Step, registers::AssetState, schema,
-};
+use cairn_api_types::{AssetNow, LastTransaction, Page, Step, schema};
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
@@ -31,23 +29,24 @@ use crate::{
     reads::{
         asset_ids::missing_asset_error,
         assets::{creation_place, read_history, resolve_height},
+        lineage::to_holder,
         records::present_asset,
-        state::StateReader,
+        state::{Judged, StateReader},
         stored::{StoredTransaction, decision_time},
         units::add_decimals,
-        unspent::{self, AssetOutputs, Unspent},
+        unspent::{self, AssetOutputs},
     },
     with_height,
 };
 
 /// The response for one asset. [`AssetNow`] is a released public type, and a new field would break its users, so
-/// `state` is added here.
+/// `state` and `status` are added here.
 #[derive(Serialize)]
 struct AssetResponse {
     #[serde(flatten)]
     now: AssetNow,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    state: Option<AssetState>,
+    #[serde(flatten)]
+    judged: Judged,
 }
 
 /// An asset
@@ -78,13 +77,16 @@ async fn get_asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiE
     }
     let as_of = resolve_height(api, parameters.height("as_of")?).await?;
     let id = parse_id_in_path(id)?;
-    let asset = api.read_blocking(move |query| read_asset(query, id, as_of, holders_max)).await?;
+    let states = StateReader::for_request(api);
+    let asset =
+        api.read_blocking(move |query| read_asset(query, states, id, as_of, holders_max)).await?;
     Ok(with_height(as_of, Json(asset)))
 }
 
 /// Reads an asset at a height, with up to `holders_max` unspent outputs.
 fn read_asset(
     query: &Query,
+    mut states: StateReader,
     id: TransactionId,
     as_of: Height,
     holders_max: usize,
@@ -110,19 +112,9 @@ fn read_asset(
     let AssetOutputs { outputs, is_complete } =
         unspent::list_by_asset(query, id, as_of, holders_max)?;
     let holders = outputs.into_iter().map(to_holder).collect();
-    let state = StateReader::default().state(query, &asset, as_of)?;
+    let judged = states.judge(query, &asset, as_of)?;
     let now = AssetNow { asset, last_transaction, holders, holders_complete: is_complete, as_of };
-    Ok(AssetResponse { now, state })
-}
-
-fn to_holder(output: Unspent) -> Holder {
-    let Unspent { reference, public_keys, amount, escrow, .. } = output;
-    Holder {
-        output: Reference { transaction_id: reference.transaction, output_index: reference.index },
-        public_keys,
-        amount: amount.to_string(),
-        escrow,
-    }
+    Ok(AssetResponse { now, judged })
 }
 
 /// An asset's provenance
@@ -189,11 +181,11 @@ fn read_history_page(
     Ok(to_json(&Page { as_of, items, next_cursor, explain: None }))
 }
 
-fn encode_place(place: Place) -> Vec<u8> {
+pub(super) fn encode_place(place: Place) -> Vec<u8> {
     [&place.height.0.to_be_bytes()[..], &place.index.to_be_bytes()].concat()
 }
 
-fn decode_place(token: &[u8]) -> Result<Place, ApiError> {
+pub(super) fn decode_place(token: &[u8]) -> Result<Place, ApiError> {
     let (height, index) = token.split_first_chunk().ok_or(ApiError::Cursor)?;
     let index = index.try_into().map_err(|_| ApiError::Cursor)?;
     let height = u64::from_be_bytes(*height);

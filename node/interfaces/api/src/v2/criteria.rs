@@ -18,7 +18,7 @@ use cairn_search::{Filter, FilterError, IdPrefix, Label, Path, Rows, Selection, 
 use super::parameters::{QueryParameters, parse_moment};
 use crate::{
     error::ApiError,
-    reads::{asset_ids::check_filter, catalog::compare_decimals},
+    reads::{asset_ids::check_filter, catalog::apply_types},
 };
 
 /// What the parameter `class` must be.
@@ -92,7 +92,7 @@ impl Criteria {
         if let Some(asset) = selection.asset {
             check_filter(query, "asset_id", asset, as_of)?;
         }
-        compare_decimals(query, &mut selection, as_of)?;
+        apply_types(query, &mut selection, as_of)?;
         let heights = query.heights_between(period.since_ms, period.until_ms, as_of)?;
         Ok(Selection { heights, as_of, ..selection })
     }

@@ -99,7 +99,7 @@ pub(super) struct ByOutput {
 pub(super) struct ByStatement {
     /// Only statements about the asset with this id, or about this public key or address
     about: Option<String>,
-    /// Only revoked statements, or only those in force
+    /// Only revoked or withdrawn statements, or only the others, which may have expired: see their `status`
     revoked: Option<bool>,
 }
 

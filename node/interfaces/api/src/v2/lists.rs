@@ -11,7 +11,7 @@ use axum::{
     http::{StatusCode, Uri},
     response::Response,
 };
-use cairn_api_types::{Count, Explain, Page};
+use cairn_api_types::{Count, Explain, Page, Unseen};
 use cairn_ledger::ids::Height;
 use cairn_query::{At, Query, ReadScope, StoreError};
 use cairn_search::{Explanation, PageToken, Row, Selection};
@@ -63,9 +63,24 @@ impl<T> RowItem<T> {
     }
 }
 
+/// A page or a count. The released types cannot get further fields.
+#[derive(Serialize)]
+struct WithUnseen<T> {
+    #[serde(flatten)]
+    answer: T,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unseen: Option<Unseen>,
+}
+
+impl<T> WithUnseen<T> {
+    fn new(answer: T, unseen: Unseen) -> Self {
+        Self { answer, unseen: unseen.is_any().then_some(unseen) }
+    }
+}
+
 /// The blocks that a search can read.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Coverage {
+pub(super) enum Coverage {
     /// Only the blocks that the index has. A count reads no others.
     Indexed,
     /// Also a few later blocks, which are read from the store.
@@ -125,10 +140,12 @@ impl List {
     pub(super) async fn count(self, api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         let parameters = self.parse_parameters(uri, &[])?;
         let requested_height = parameters.height("as_of")?;
-        let count_rows = |api: &Api, selection: Selection| Ok(api.search.count(&selection)?);
-        let At { height, found: count } =
+        let count_rows = |api: &Api, selection: Selection| {
+            Ok((api.search.count(&selection)?, api.search.unseen(&selection, None)?))
+        };
+        let At { height, found: (count, unseen) } =
             self.search(api, &parameters, requested_height, Coverage::Indexed, count_rows).await?;
-        Ok(with_height(height, Json(Count { count, as_of: height })))
+        Ok(with_height(height, Json(WithUnseen::new(Count { count, as_of: height }, unseen))))
     }
 
     /// Parses a query that may have the list's filters, `as_of` and `others`.
@@ -183,7 +200,7 @@ impl List {
 
 /// Chooses the height of a search, and waits until the store has it. If the search `needs_index`, it also waits for
 /// the index.
-async fn wait_for_height(
+pub(super) async fn wait_for_height(
     api: &Arc<Api>,
     parameters: &QueryParameters,
     requested_height: Option<Height>,
@@ -277,11 +294,12 @@ impl PageReader<'_> {
             page = self.api.search.select(&selection)?.found;
         }
 
+        let unseen = self.api.search.unseen(&selection, Some(&page))?;
         let next_cursor =
             page.next.map(|PageToken(token)| Cursor { as_of, token }.encode(&self.scope));
         let Explanation { index, steps, examined } = page.explanation;
         let explain = self.explain.then(|| Explain { index: index.to_owned(), steps, examined });
         let items = complete(&self.api.query, items)?;
-        Ok(to_json(&Page { as_of, items, next_cursor, explain }))
+        Ok(to_json(&WithUnseen::new(Page { as_of, items, next_cursor, explain }, unseen)))
     }
 }

@@ -19,8 +19,8 @@ use utoipa::{IntoResponses, OpenApi, PartialSchema};
 
 use super::{
     accounts, assets, batch, blocks, classes, digests, erasures, federation, feed, idempotency,
-    links, lookups, motions, moves, parameters::QueryParameters, policy, receipts, records,
-    related, select, standing, stream, transactions,
+    lineage, links, lookups, motions, moves, parameters::QueryParameters, policy, receipts,
+    records, related, select, standing, stream, transactions,
 };
 use crate::{ApiState, PathSegment, certified, error::ApiError, json_text};
 
@@ -54,9 +54,10 @@ pub(super) enum CommonFailures {
 }
 
 /// The routes that read the search index.
-const SEARCH_ROUTES: [&str; 11] = [
+const SEARCH_ROUTES: [&str; 12] = [
     "assets",
     "assets/count",
+    "assets/{id}/descendants",
     "classes",
     "outputs",
     "policy/proposals",
@@ -99,7 +100,10 @@ const SEARCH_ROUTES: [&str; 11] = [
         select::assets,
         assets::one,
         assets::history,
+        lineage::descendants,
+        lineage::ancestors,
         standing::of_asset,
+        standing::admissions,
         standing::freezes,
         records::list,
         records::count,
@@ -158,7 +162,7 @@ const SEARCH_ROUTES: [&str; 11] = [
         openapi,
     ),
     // No handler names these types: `describe_added_fields` adds them to the responses.
-    components(schemas(AssetState, FrozenParent)),
+    components(schemas(AssetState, FrozenParent, cairn_api_types::Unseen, cairn_api_types::accounts::Retirements)),
 )]
 struct Document;
 
@@ -246,8 +250,22 @@ fn describe_added_fields(schemas: &mut Value) {
     let of_clock = |field| ("Status", field, clock["properties"][field].clone());
     let tikv = serde_json::to_value(TikvStatus::schema()).expect("it has text keys only");
     let of_tikv = |field| ("Status", field, tikv["properties"][field].clone());
+    let named = |name: &str| json!({"$ref": format!("#/components/schemas/{name}")});
+    let retirements = schemas.as_object_mut().and_then(|schemas| schemas.remove("Retirements"));
+    let retirements = retirements.expect("the document lists it");
+    let of_retirements = |field| ("Supply", field, retirements["properties"][field].clone());
+    for list in
+        ["Count", "Page_Asset", "Page_Attestation", "Page_Output", "Page_Record", "Page_Step"]
+    {
+        schemas[list]["properties"]["unseen"] = named("Unseen");
+    }
     let additions = [
-        ("Asset", "state", json!({"$ref": "#/components/schemas/AssetState"})),
+        ("Asset", "state", named("AssetState")),
+        ("Asset", "status", named("AssetStatus")),
+        ("Attestation", "state", named("AssetState")),
+        ("Attestation", "status", named("AssetStatus")),
+        of_retirements("retired_by_owners"),
+        of_retirements("withdrawn"),
         ("Holding", "decimals", state["decimals"].clone()),
         ("MoveReport", "decimals", state["decimals"].clone()),
         ("OpenEscrow", "decimals", state["decimals"].clone()),

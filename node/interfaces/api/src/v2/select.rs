@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::Uri, response::Response};
-use cairn_api_types::{Asset, Attestation, Count, Output, Page, Step, registers::AssetState};
+use cairn_api_types::{Asset, Attestation, Count, Output, Page, Step};
 use cairn_ledger::ids::Height;
 use cairn_query::{Query, StoreError};
 use cairn_search::{Row, Rows, Selection};
@@ -31,7 +31,7 @@ use crate::{
         assets::{is_circulating, measured_transaction_at},
         catalog,
         records::present_asset,
-        state::StateReader,
+        state::{Judged, StateReader},
         units::{add_decimals, may_add_fields},
     },
 };
@@ -65,7 +65,7 @@ async fn find_assets(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     );
     let with_circulation =
         list.parse_parameters(uri, PAGING)?.has_keyword("include", "circulation")?;
-    let mut reader = AssetReader { with_circulation, states: StateReader::default() };
+    let mut reader = AssetReader { with_circulation, states: StateReader::for_request(api) };
     let read_item = move |query: &Query, row: &Row, as_of: Height| reader.read(query, row, as_of);
     list.page(api, uri, read_item).await
 }
@@ -137,7 +137,10 @@ pub(super) async fn count_transactions(State(api): ApiState, uri: Uri) -> Respon
 pub(super) async fn statements(State(api): ApiState, uri: Uri) -> Response {
     let all_rows = catalog::statements(Vec::new(), Height(0));
     let list = List::new(all_rows, &[BY_STATEMENT, BY_CONTENT, BY_PERIOD, BY_TRANSACTION]);
-    respond(list.page(&api, &uri, read_statement).await)
+    let states = StateReader::for_request(&api);
+    let read_item =
+        move |query: &Query, row: &Row, as_of: Height| read_statement(query, &states, row, as_of);
+    respond(list.page(&api, &uri, read_item).await)
 }
 
 /// Find outputs
@@ -186,8 +189,8 @@ fn list_with_common_filters(rows: Rows) -> List {
 struct ListedAsset {
     #[serde(flatten)]
     asset: Asset,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    state: Option<AssetState>,
+    #[serde(flatten)]
+    judged: Judged,
     /// `None` leaves the member out: it was not requested. `Some(None)` is null: only the asset's supply can tell.
     #[serde(skip_serializing_if = "Option::is_none")]
     in_circulation: Option<Option<bool>>,
@@ -209,14 +212,14 @@ impl AssetReader {
     ) -> Result<RowItem<ListedAsset>, StoreError> {
         let Measured { value: asset, bytes } =
             present_asset(query, row.place, row.body.as_ref(), as_of)?;
-        let state = self.states.state(query, &asset, as_of)?;
+        let judged = self.states.judge(query, &asset, as_of)?;
         let in_circulation = if self.with_circulation {
             Some(is_circulating(query, &asset.id, as_of)?)
         } else {
             None
         };
         let bytes = bytes + self.states.take_ancestor_bytes();
-        Ok(RowItem::new(ListedAsset { asset, state, in_circulation }, bytes))
+        Ok(RowItem::new(ListedAsset { asset, judged, in_circulation }, bytes))
     }
 }
 
@@ -225,9 +228,23 @@ fn read_step(query: &Query, row: &Row, as_of: Height) -> Result<RowItem<Step>, S
     Ok(RowItem::new(Step::from(transaction.value), transaction.bytes))
 }
 
-fn read_statement(query: &Query, row: &Row, _: Height) -> Result<RowItem<Attestation>, StoreError> {
+#[derive(Serialize)]
+struct ListedStatement {
+    #[serde(flatten)]
+    statement: Attestation,
+    #[serde(flatten)]
+    judged: Judged,
+}
+
+fn read_statement(
+    query: &Query,
+    states: &StateReader,
+    row: &Row,
+    as_of: Height,
+) -> Result<RowItem<ListedStatement>, StoreError> {
     let statement = catalog::statement_at(query, row)?;
     // Only the data counts towards the size of the page, although the whole transaction was read.
     let bytes = statement.data.as_ref().map_or(0, |data| data.get().len());
-    Ok(RowItem::new(statement, bytes))
+    let judged = states.judge_attestation(query, statement.id, as_of)?;
+    Ok(RowItem::new(ListedStatement { statement, judged }, bytes))
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::Uri, response::Response};
 use cairn_api_types::{
-    registers::{Freezes, Standing},
+    registers::{Admissions, Freezes, Standing},
     schema,
 };
-use cairn_ledger::terms::Subject;
+use cairn_ledger::{limits::ADMISSIONS_READ_MAX, register::Series, terms::Subject};
 
 use super::{
     criteria::parse_class_name,
@@ -20,7 +20,7 @@ use crate::{
     Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
-    reads::{asset_ids::later_transaction_error, assets::resolve_height},
+    reads::{asset_ids::later_transaction_error, assets::resolve_height, state::StateReader},
     with_height,
 };
 
@@ -112,4 +112,56 @@ async fn get_freezes(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, 
     });
     let freezes = reading.await?;
     Ok(with_height(height, Json(freezes)))
+}
+
+/// The admission of a key
+///
+/// Whether the key has an attestation in force of a class with `admits`, and so may receive the assets of classes that
+/// name this one in `receivers`.
+#[utoipa::path(
+    get,
+    path = "/api/v2/classes/{name}/admissions",
+    operation_id = "get_admissions",
+    tag = "classes",
+    params(
+        ("name" = String, Path, description = "The name of the class"),
+        ("public_key" = schema::KeyOrAddress, Query, description = "The key"),
+        AsOf,
+    ),
+    responses((status = 200, description = "The admissions", body = Admissions), NotFound, CommonFailures),
+)]
+pub(super) async fn admissions(
+    State(api): ApiState,
+    PathSegment(name): PathSegment,
+    uri: Uri,
+) -> Response {
+    respond(get_admissions(&api, &name, &uri).await)
+}
+
+async fn get_admissions(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["public_key", "as_of"]).await?;
+    let key = parameters.public_key("public_key")?;
+    let key = key.ok_or(ApiError::Parameter { name: "public_key", text: "must be given" })?;
+    let height = resolve_height(api, parameters.height("as_of")?).await?;
+    let name = parse_class_name(name).ok_or_else(malformed_path)?;
+    let states = StateReader::for_request(api);
+    let reading = api.read_blocking(move |query| {
+        if query.class(&name, None, height)?.is_none() {
+            return Err(ApiError::missing("class", name, height));
+        }
+        let series = Series::Admissions(&name, key);
+        let mut admissions = Admissions::default();
+        admissions.as_of = height;
+        admissions.number = query.last_series_entry(series, height)?.map_or(0, |last| last.number);
+        for number in (1..=admissions.number).rev().take(ADMISSIONS_READ_MAX) {
+            let Some(entry) = query.series_entry(series, number, height)? else { continue };
+            if states.is_in_force(query, entry.id, height)? {
+                admissions.admitted_by = Some(entry.id);
+                break;
+            }
+        }
+        Ok(admissions)
+    });
+    let admissions = reading.await?;
+    Ok(with_height(height, Json(admissions)))
 }

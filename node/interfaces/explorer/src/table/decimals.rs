@@ -43,7 +43,7 @@ impl DecimalColumns {
         mut class: Class,
         selection: &mut Selection,
     ) -> Result<(), ApiError> {
-        selection.compare_decimals(&class);
+        selection.apply_types(Some(&class));
         if self.0.is_empty() {
             return Ok(());
         }
@@ -55,7 +55,7 @@ impl DecimalColumns {
         let schema = json!({"allOf": Vec::from_iter(declarations)}).to_string();
         class.data_schema = Some(Schema::parse(schema.as_bytes()).map_err(|_| WRONG)?);
         let declared_sort = selection.sort.clone();
-        selection.compare_decimals(&class);
+        selection.apply_types(Some(&class));
         if let SortBy::Field(path) = &declared_sort
             && self.0.iter().all(|column| path_of(column) != path.to_string())
         {

@@ -218,6 +218,9 @@ impl Builder {
             terms.class.as_ref().map(|it| (&it.name, u64::from(it.version))).unzip();
         let id = parsed.id();
         let rows = &mut self.rows;
+        if let Some(expires_ms) = parsed.expires_ms() {
+            rows.expiries.push(&[&id, height, &Timestamp(expires_ms)]);
+        }
         match (parsed.operation(), terms.declares, terms.about) {
             (Operation::Transfer, ..) if terms.retire.is_some() => "retire",
             (Operation::Transfer, ..) if terms.lock.is_some() => "lock",
@@ -229,9 +232,6 @@ impl Builder {
             (Operation::Create, None, None) => {
                 rows.assets
                     .push(&[&id, height, time, signers, &class, &version, &data, &NULL, &NULL]);
-                if let Some(expires_ms) = parsed.expires_ms() {
-                    rows.expiries.push(&[&id, height, &Timestamp(expires_ms)]);
-                }
                 "create"
             }
             (Operation::Create, None, Some(about)) => {

@@ -20,9 +20,10 @@ const STEPS: [&str; 3] = [
 const VIEWS: &str = include_str!("../../migrations/shards/views.sql");
 
 /// Views that need a later step of each member, each with the name of a view that this step makes.
-const LATER_VIEWS: [(&str, &str); 2] = [
+const LATER_VIEWS: [(&str, &str); 3] = [
     ("holdings", include_str!("../../migrations/shards/registers.sql")),
     ("asset_states", include_str!("../../migrations/shards/states.sql")),
+    ("statuses", include_str!("../../migrations/shards/status.sql")),
 ];
 
 /// The assets of a shard by their merged ids. Two queries can each use an index, which one with CASE could not.

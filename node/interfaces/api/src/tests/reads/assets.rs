@@ -17,7 +17,7 @@ async fn an_asset_has_its_data_and_holders() {
             json!({
                 "id": made.id, "data": {"note": "ten"}, "metadata": null, "issuers": [public(1)],
                 "amount": "10", "created": made_at(1, 0), "last_transaction": last,
-                "kind": "asset", "class": null, "parents": [], "files": [],
+                "kind": "asset", "status": "in_force", "class": null, "parents": [], "files": [],
                 "holders": holders, "holders_complete": true, "as_of": as_of,
             })
         };
@@ -158,7 +158,7 @@ async fn assets_are_found_by_their_content() {
         json!({
             "id": of.id, "data": {"note": note}, "metadata": null, "issuers": [public(1)],
             "amount": amount, "created": created,
-            "kind": "asset", "class": null, "parents": [], "files": [],
+            "kind": "asset", "status": "in_force", "class": null, "parents": [], "files": [],
         })
     };
     let ten = row(&story.made, "ten", "10", made_at(1, 0));

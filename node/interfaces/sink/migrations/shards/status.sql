@@ -1,0 +1,23 @@
+-- The views of ledger/12-status.sql, in the notation of views.sql.
+
+CREATE OR REPLACE VIEW statuses AS {{
+    SELECT @name@ AS shard, s.* FROM @shard@.statuses s
+    WHERE NOT EXISTS (SELECT FROM @shard@.assets a WHERE a.id = s.id AND a.home_id IS NOT NULL)
+}};
+COMMENT ON VIEW statuses IS 'The status of the assets and attestations of all shards, each as its home has it now.';
+
+CREATE OR REPLACE VIEW retirements AS {{
+    SELECT @name@ AS shard, r.id, a.asset_id, amount, withdrawn, late, height, time, signers
+    FROM @shard@.retirements r JOIN @assets@ a ON a.id = r.asset_id
+}};
+COMMENT ON VIEW retirements IS 'The retirements and withdrawals of all shards.';
+
+CREATE OR REPLACE VIEW current_statements AS
+WITH heights AS MATERIALIZED (SELECT * FROM shard_heights())
+SELECT * FROM ({{
+    SELECT @name@ AS shard, id, height, time, signers, about_asset, about_key, class, data FROM @shard@.statements
+    WHERE height <= @height@
+      AND NOT EXISTS (SELECT FROM @shard@.spends s WHERE s.transaction_id = id AND s.height <= @height@)
+      AND NOT EXISTS (SELECT FROM @shard@.expiries e WHERE e.asset_id = id AND e.expires_at <= now())
+}}) merged;
+COMMENT ON VIEW current_statements IS 'The statements of all shards that are neither revoked, withdrawn nor expired.';
