@@ -6,7 +6,7 @@
 set -euo pipefail
 cairn=$(realpath "$1")
 shift
-[ $# != 0 ] || set -- 89aec61a cb39863f
+[ $# != 0 ] || set -- 89aec61a cb39863f 23286790
 root=$(realpath "$(dirname "$0")/..")
 rust_cache=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools/released-rust
 venv=$("$root/clients/python/tests/environment.sh")

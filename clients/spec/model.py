@@ -65,7 +65,7 @@ class Model:
         held = self.balances[asset]
         payment: Step = {"do": "transfer", "by": owner, "asset": f"${asset}"}
         overdraft = payment | {"to": [["$mint", held[owner] + 1]], "fails": "insufficient"}
-        refused = payment | {"to": [["$mint", 1]], "metadata": {"a.b": 1}, "fails": "key_name"}
+        refused = payment | {"to": [["$mint", 1]], "metadata": {"$cairn.x": 1}, "fails": "key_name"}
         calls = []
         for at in range(self.random.randint(2, 4)):
             receiver, amount = self.random.choice(OWNERS), self.random.randint(1, 2)

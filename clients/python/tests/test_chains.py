@@ -150,7 +150,7 @@ def test_a_refusal_fails_only_its_own_call(
 ) -> None:
     asset = client.create(Create(to=[(alice.public, 20 // outputs)] * outputs), alice).asset
     results = together(
-        wire, [to_bob(asset, metadata={"a.b" if at in (5, 6) else "a": 1}) for at in range(12)], alice
+        wire, [to_bob(asset, metadata={"$cairn.x" if at in (5, 6) else "a": 1}) for at in range(12)], alice
     )
     assert [at for at, it in enumerate(results) if isinstance(it, Rejected)] == [5, 6]
     assert not any(it.resubmitted for it in results if isinstance(it, Sent))

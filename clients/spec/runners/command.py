@@ -32,6 +32,8 @@ COMMANDS = {
     "revoke": "attest revoke {id}",
     "freeze": "authority freeze",
     "unfreeze": "authority unfreeze",
+    "recall": "authority freeze --descendants",
+    "end_recall": "authority unfreeze --descendants",
     "reassign": "authority reassign",
     "withdraw": "authority withdraw",
     "hand_over": "custody hand-over",
@@ -91,6 +93,9 @@ def in_terms_of_flags(step: Step) -> Step:
         step["at"] = step.pop("until")
     if authority := step.get("authority"):
         step |= {"authority": authority["keys"], "authority_may": authority["may"]}
+    if isinstance(step.get("receivers"), dict):
+        step["receivers"] = f"attested:{step['receivers']['attested']}"
+    step.pop("attestation", None)
     if editors := step.pop("editors", None):
         step |= {"editor": editors.get("keys", []), "issuers_edit": editors.get("issuers", False)}
     step["erasable_by"] = step.pop("erasure", {}).get("by", [])
@@ -144,7 +149,7 @@ def perform(step: Step, connection: str) -> Step:
     line = [sys.argv[1], *(it.format(**step) for it in COMMANDS[do].split()), connection, "--output=json"]
     for name, values in step.items():
         for it in values if isinstance(values, list) else [values]:
-            if name in ("records", "idempotent", "keep_version"):
+            if name in ("records", "idempotent", "keep_version", "admits", "conserved_amounts"):
                 line.append(f"--{name.replace('_', '-')}")
             elif f"{{{name}}}" not in COMMANDS[do]:
                 line.append(
@@ -178,6 +183,8 @@ def result(do: str, rows: list[Step]) -> Step:
             return {"value": rows[0]["in_force"]}
         case "freeze" | "unfreeze" | "reassign" | "withdraw":
             return {"value": len(rows[0]["transactions"])}
+        case "recall" | "end_recall":
+            return {"value": len(rows[0]["frozen_descendants"])}
         case "accept_rules":
             return {"value": int(rows[0]["outcome"] == "committed")}
         case "hand_over":

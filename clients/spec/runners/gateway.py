@@ -241,6 +241,8 @@ def declare(gateway: Gateway, step: Step) -> Step:
         body["authority"] = {"address": step["authority"]["keys"][0], "may": step["authority"]["may"]}
     if "editors" in step:
         body["editors"] = {"addresses": step["editors"].get("keys"), "issuers": step["editors"].get("issuers")}
+    if isinstance(step.get("receivers"), dict):
+        body |= {"receivers": "attested", "attested_by": step["receivers"]["attested"]}
     if "cosigner" in step:
         body["cosigner"] = account({"by": step["cosigner"]})
     if step.get("records"):
@@ -259,6 +261,10 @@ def redeclare(gateway: Gateway, step: Step) -> Step:
 
 def act(gateway: Gateway, step: Step) -> Step:
     body = {"authority": account(step), "reason": step["reason"], "asset": step.get("asset")}
+    if "attestation" in step:
+        return gateway.post(f"attestations/{body.pop('asset')}/withdraw", step, body)
+    if "recall" in step["do"]:
+        return gateway.post("freezes" if step["do"] == "recall" else "unfreezes", step, body | {"descendants": True})
     if "freeze" in step["do"]:
         return gateway.post(
             f"{step['do']}s", step, body | {"class": step.get("class"), "account_address": step.get("owner")}
@@ -331,7 +337,7 @@ def perform(gateway: Gateway, step: Step) -> Step:
             return {"value": int("transaction_id" in accepted)}
         case "attest":
             about = "about_asset" if re.fullmatch("[0-9a-f]{64}", step["about"]) else "about_address"
-            body = {"issuer": account(step), about: step["about"], "data": step["data"]}
+            body = {"issuer": account(step), about: step["about"], "data": step["data"], "class": step.get("class")}
             return ids(gateway.post("attestations", step, body | notes(step)))
         case "claim" | "refund" | "cancel":
             end = "capture" if step["do"] == "claim" else "cancel"
@@ -339,6 +345,8 @@ def perform(gateway: Gateway, step: Step) -> Step:
             return ids(gateway.post(f"holds/{step['id']}/{end}", step, {"by": account(step)} | part))
         case "freeze" | "unfreeze" | "reassign" | "withdraw":
             return {"value": int("transaction_id" in act(gateway, step))}
+        case "recall" | "end_recall":
+            return {"value": len(act(gateway, step).get("frozen_descendants", ()))}
         case "update_record":
             body = {"owner": account(step), "data": step["data"], "keep_version": step.get("keep_version")}
             return ids(gateway.call("PUT", record, body, revision))

@@ -108,6 +108,8 @@ def keep_register(ledger: Any, step: Step, key: cairn.Signer) -> Step:
         case "freeze" | "unfreeze" as name:
             target = step.get("class") or step["asset"]
             return counted(getattr(ledger, name)(target, key, reason=step["reason"], owner=step.get("owner")))
+        case "recall" | "end_recall" as name:
+            return {"value": len(getattr(ledger, name)(step["asset"], key, reason=step["reason"]).frozen)}
         case "reassign" | "withdraw" as name:
             names = {
                 "from": "from_",

@@ -69,6 +69,12 @@ impl Ledger {
             "freeze" | "unfreeze" | "reassign" | "withdraw" | "hand_over" => {
                 Ok(json!({ "value": self.act(step, &key)? }))
             }
+            act @ ("recall" | "end_recall") => {
+                let change = if act == "recall" { Client::recall } else { Client::end_recall };
+                let (asset, reason) = (id(&step["asset"])?, text(&step["reason"]));
+                let recall = change(&self.client, &asset, reason, &[std::sync::Arc::new(key)])?;
+                Ok(json!({ "value": recall.frozen.len() }))
+            }
             "update_record" | "delete_record" | "exchange_data" => self.change_records(step, &key),
             "offer" | "accept" => self.swap(step, &key),
             "prepare_all" => self.prepare_all(step, &key),

@@ -116,6 +116,8 @@ const writes = (wallet, local) => ({
     ),
   freeze: ({ by: _by, ...freeze }) => counted(wallet.freeze(freeze)),
   unfreeze: ({ by: _by, ...freeze }) => counted(wallet.unfreeze(freeze)),
+  recall: async ({ asset, reason }) => ({ value: (await wallet.recall({ asset, reason })).frozen.length }),
+  end_recall: async ({ asset, reason }) => ({ value: (await wallet.endRecall({ asset, reason })).frozen.length }),
   reassign: (step) => counted(wallet.reassign({ ...taking(step), to: step.receiver })),
   withdraw: (step) => counted(wallet.withdraw(taking(step))),
   hand_over: ({ asset, receiver }) => counted(wallet.handOver({ asset, to: receiver })),

@@ -21,6 +21,8 @@ const AMOUNTS = new Set([
   'escrow_out',
   'issued',
   'retired',
+  'retired_by_owners',
+  'withdrawn',
   'circulating',
   'moved_out',
   'moved_in',

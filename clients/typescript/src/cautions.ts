@@ -19,8 +19,11 @@ export async function warned(sent: Sent, cautions: Promise<string[]>): Promise<S
   return warnings.length > 0 ? { ...sent, warnings } : sent
 }
 
-/** Whether an asset is withdrawn, deleted, expired or frozen, or is made from a frozen one. */
+/** Why an asset or an attestation is not in force. */
 export async function cautionsOfAsset(client: Reads, asset: string): Promise<string[]> {
+  const shown = await unlessPruned(client.asset(asset))
+  if (shown?.status) return ofState(client, asset, shown.state ?? {})
+  // An earlier release gives no status, and a node that prunes has only the standing.
   if (!(await client.hasRegisters())) return []
   const { rules, deleted, expires_ms: expiry, frozen_by: freeze } = await client.standing(asset)
   const found = rules.authority ? await ofWithdrawal(client, asset) : []
@@ -52,7 +55,7 @@ export async function cautionsOfParts(client: Reads, parent: string): Promise<st
     return undefined
   })
   const parts = page?.items.map((it) => it.id) ?? []
-  return parts.length > 0 ? [`the freeze does not stop the parts of ${parent}: ${listed(parts)}; freeze each`] : []
+  return parts.length > 0 ? [`the freeze does not stop the parts of ${parent}: ${listed(parts)}; recall does`] : []
 }
 
 export async function cautionsOfFrozenIssuer(client: Reads, name: string, key: PublicKey): Promise<string[]> {
@@ -96,10 +99,28 @@ function powersIn({ authority, erasure, editors }: ClassDefinition): string[] {
   return [...(authority?.may ?? []), ...erasers, ...(editors ? ['editors'] : [])]
 }
 
+async function ofState(client: Reads, asset: string, state: Api['AssetState']): Promise<string[]> {
+  const found = state.withdrawn_by ? await ofWithdrawalIn(client, asset, state.withdrawn_by) : []
+  if (found.length === 0 && state.deleted) found.push(`record ${asset} is deleted`)
+  if (found.length === 0 && state.retired) found.push(`asset ${asset} is retired`)
+  if (typeof state.expires_ms === 'number' && state.expires_ms <= Date.now())
+    found.push(`asset ${asset} has expired at ${timeText(state.expires_ms)}`)
+  if (state.frozen_by) found.push(`asset ${asset} is frozen by ${state.frozen_by}`)
+  for (const parent of state.frozen_parents ?? [])
+    found.push(`asset ${asset} is made from ${parent.asset_id}, which is frozen by ${parent.frozen_by}`)
+  for (const parent of state.withdrawn_parents ?? [])
+    found.push(`asset ${asset} is made from ${parent}, which is withdrawn`)
+  return found
+}
+
 async function ofWithdrawal(client: Reads, asset: string): Promise<string[]> {
   const { holders, last_transaction } = await client.asset(asset)
-  const last = holders.length > 0 ? undefined : await client.transaction(last_transaction.id)
-  if (last?.terms.authority?.act !== 'withdraw') return []
+  return holders.length > 0 ? [] : ofWithdrawalIn(client, asset, last_transaction.id)
+}
+
+async function ofWithdrawalIn(client: Reads, asset: string, transaction: string): Promise<string[]> {
+  const last = await client.transaction(transaction)
+  if (last.terms.authority?.act !== 'withdraw') return []
   const reason = last.fields.metadata?.reason
   const why = reason ? `, for the reason ${JSON.stringify(reason)}` : ''
   return [`asset ${asset} is withdrawn by its authority in ${last.id}${why}`]

@@ -11,6 +11,8 @@ export interface Certification {
   trust: Trust
   /** The greatest age of an answer. The default is a minute. */
   maxAgeMs?: number
+  /** Lets `certifiedItems` go on if the filter could not see erased or sealed rows. */
+  allowPartial?: boolean
 }
 
 export interface CertifiedRead<T> {
@@ -28,7 +30,7 @@ export async function fetchCertified<T>(
   query: { min_height?: number },
   how: Certification,
 ): Promise<CertifiedRead<T>> {
-  checkOptions(how, ['trust', 'maxAgeMs'])
+  checkOptions(how, ['trust', 'maxAgeMs', 'allowPartial'])
   const { trust, maxAgeMs = 60_000 } = how
   const minHeight = Math.max(http.state.seenHeight, query.min_height ?? 0)
   const request = {
@@ -52,6 +54,11 @@ export async function* certifiedItems<T>(http: Http, path: string, query: object
   for (let next = query; ; ) {
     const { value } = await fetchCertified<Page<T>>(http, path, next, how)
     if (!value) throw new Rejected(`${path} does not exist`, { code: 'NOT_FOUND' })
+    if (value.unseen && !how.allowPartial) {
+      const why = 'the filter could not see some rows, whose fields are erased, sealed or malformed'
+      const message = `this answer may be incomplete: ${why}; read without the filter, or set allowPartial`
+      throw new Rejected(message, { code: 'INCOMPLETE' })
+    }
     yield* value.items
     if (!value.next_cursor) return
     next = { ...ownMembers(query ?? {}), cursor: value.next_cursor }

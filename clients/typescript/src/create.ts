@@ -87,7 +87,10 @@ export async function creationOf(
   if (asset.about && 'asset' in asset.about) await creation(client, asset.about.asset)
   const { data = null, to = allOf(issuers), amount = 1n, shares = [{ to, amount }], issue, about, parents } = asset
   const of = await classOf(client, asset)
-  const terms = { issue, about, parents, class: of?.class, register: of && repeatedRules(of.rules), unchanged }
+  const isAdmission = of?.rules.admits && about && 'key' in about
+  const admission = isAdmission ? (await client.admissions(of.class.name, about.key)).number + 1 : undefined
+  const register = of && repeatedRules(of.rules)
+  const terms = { issue, about, parents, class: of?.class, register, unchanged, admission }
   const metadata = await metadataOf(client, asset, terms)
   const idempotency = idempotencyKey(issuers[0] ?? '', asset.idempotencyKey)
   const build = (claims?: number[]) =>

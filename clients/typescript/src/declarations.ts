@@ -10,7 +10,7 @@ import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { ownMembers } from './options.js'
 import { Prepared } from './prepared.js'
 import { agreed, currentIfAbsent, hasProtocol, Reads } from './reads.js'
-import { type RegisterRules, RULES, withKeptRules } from './registers.js'
+import { OF_PROTOCOL_6, type RegisterRules, RULES, withKeptRules } from './registers.js'
 import type { Terms } from './terms.js'
 
 /** The fields of a class that change; `null` removes one. */
@@ -36,6 +36,8 @@ export async function prepareClass(client: Client, given: ClassDefinition, signe
   if (later) await client.chainForRegisters(later)
   const newest = beyondProtocol4(definition)
   if (newest) await client.chainForRegisters(newest, 5)
+  const limit = OF_PROTOCOL_6.find((rule) => definition[rule])
+  if (limit) await client.chainForRegisters(`${limit} in a class`, 6)
   if (definition.compare === 'looks' && (definition.version ?? 1) === 1)
     definition.compare = await newestLooks(client, definition.name)
   const first = { version: 1, administrators: keys, issuers: keys, reissuable: false }

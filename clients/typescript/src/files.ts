@@ -50,11 +50,14 @@ export async function verifyFile(
 
 async function receiptOf(client: Client, found: Signed, trust: Trust): Promise<Receipt> {
   const receipt = await client.verify(found.id, trust)
-  const asset = Object(found.terms.about).asset ?? found.asset
-  const warnings = await cautionsOfAsset(client, asset).catch((error) => {
-    if (!hasCode(error, 'PRUNED') && !(error instanceof Transient)) throw error
-    return [`it is unknown whether asset ${asset} is still valid: ${error.message}`]
-  })
+  const warnings: string[] = []
+  for (const asset of [found.asset, Object(found.terms.about).asset].filter(Boolean)) {
+    const cautions = await cautionsOfAsset(client, asset).catch((error) => {
+      if (!hasCode(error, 'PRUNED') && !(error instanceof Transient)) throw error
+      return [`it is unknown whether asset ${asset} is still valid: ${error.message}`]
+    })
+    warnings.push(...cautions)
+  }
   return warnings.length > 0 ? { ...receipt, warnings } : receipt
 }
 

@@ -2,7 +2,7 @@
 import type { Api } from './api.js'
 import { cautionsOfFrozenIssuer, cautionsOfParts, warned } from './cautions.js'
 import { allOf } from './conditions.js'
-import { PaymentError } from './errors.js'
+import { PaymentError, unlessPruned } from './errors.js'
 import { route } from './http.js'
 import { copiedObject } from './json.js'
 import { bareKey, type PublicKey, publicKeys, type Signer } from './keys.js'
@@ -14,6 +14,9 @@ import { contended } from './records.js'
 import { type Power, staysAtHome } from './registers.js'
 import { type Sent, signAndSend } from './sending.js'
 import { randomSalt, type Subject, type Terms } from './terms.js'
+
+/** The beginning of the note that follows the reason in the freeze of a descendant. */
+export const RECALL_NOTE = ' [recall of '
 
 /** All shares of an asset, or all outputs of a class that list a key. That key still receives payments. */
 export type FreezeTarget = { asset: string } | { class: string; owner: PublicKey }
@@ -65,17 +68,34 @@ export async function prepareFreeze(client: Reads, what: Frozen, frozen: boolean
   await client.currentHeight()
   const last = await freezesOf(client, what)
   const isFrozen = async (at: Reads) => (await freezesOf(at, what)).frozen
-  if (last.frozen === frozen && (await agreed(client, 'the freeze', isFrozen)) === frozen) return undefined
+  if (last.frozen === frozen && (await agreed(client, 'the freeze', isFrozen)) === frozen) {
+    const isOwn = frozen && 'asset' in what.about && !reason.includes(RECALL_NOTE)
+    if (!isOwn || !last.id || !(await unlessPruned(isOfRecall(client, last.id)))) return undefined
+    const why = 'the asset is frozen by the recall of another asset, whose end would also end this freeze'
+    throw new PaymentError(`${why}: unfreeze it, and freeze it again`, { code: 'FROZEN' })
+  }
   // The ledger names the cause if this number is not the next one, as after the power was dropped.
   const number = last.number + 1 + Number(frozen === (last.number % 2 === 1))
   return statement(client, data, { about: what.about, freeze: { class: what.class, number, frozen } }, keys)
 }
 
-export function setFrozen(client: Reads, what: Frozen, frozen: boolean, reason: string, signers: Signer[]) {
+export async function isOfRecall(client: Reads, freeze: string): Promise<boolean> {
+  const { fields } = await client.transaction(freeze)
+  return String(Object(fields.asset?.data).reason).includes(RECALL_NOTE)
+}
+
+export function setFrozen(
+  client: Reads,
+  what: Frozen,
+  frozen: boolean,
+  reason: string,
+  signers: Signer[],
+  warns = frozen,
+) {
   return contended(client, async (): Promise<Sent | undefined> => {
     const prepared = await prepareFreeze(client, what, frozen, reason, publicKeys(signers))
     const sent = prepared && (await signAndSend(client.http, prepared, signers))
-    return sent && frozen ? warned(sent, cautionsOf(client, what)) : sent
+    return sent && warns ? warned(sent, cautionsOf(client, what)) : sent
   })
 }
 

@@ -30,14 +30,14 @@ export async function links(client: Reads): Promise<LedgerLink[]> {
 }
 
 /** Refuses an act that has to reach every shard, unless the caller has chosen this one from a list. */
-export async function checkOnlyShard(client: Reads, what: string): Promise<void> {
+export async function checkOnlyShard(client: Reads, what: string, remedy = 'Shards with their list'): Promise<void> {
   if (client.http.state.shard) return
   await client.currentHeight()
   const others = (await links(client)).map((it) => it.link).filter((it) => it.shard && it.state !== 'closed')
   if (others.length === 0) return
   const names = others.map((it) => it.name).join(', ')
   const message = `this ledger has other shards (${names}), so the call would not reach ${what}`
-  throw new ShardError(`${message}: use Shards with their list; nothing was sent`, { code: 'OTHER_SHARDS' })
+  throw new ShardError(`${message}: use ${remedy}; nothing was sent`, { code: 'OTHER_SHARDS' })
 }
 
 export async function link(client: Reads, name: string, asset_id?: string): Promise<LedgerLink> {

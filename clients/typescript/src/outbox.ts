@@ -9,6 +9,7 @@ import type { Signer } from './keys.js'
 import { checkOptions } from './options.js'
 import { Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
+import { checkNamesOnChain } from './protection.js'
 import { Submission } from './sending.js'
 import { checkLimits, type Signed } from './signed.js'
 import type { Terms } from './terms.js'
@@ -156,8 +157,9 @@ export class Outbox {
       'asset' in write
         ? (await Payment.of(client, write, [to], { signer: this.#signer })).template()
         : await creationOf(client, write, [to], this.#signer)
-    // The claims of a record change once it is committed, and a repetition must have the same template.
-    const repeatable = new Prepared(canonical(withoutTerms(template.fields, 'claims'), 'written'))
+    await checkNamesOnChain(client, template.fields)
+    // Claims and the number of an admission change with the commit, and a repetition must have the same template.
+    const repeatable = new Prepared(canonical(withoutTerms(template.fields, 'claims', 'admission'), 'written'))
     const request = { template: repeatable.toText(), chain: await client.chainForTerms() }
     const claim = await ask({ ...request, height: client.seenHeight }).catch(async (error) => {
       if (hasCode(error, 'CHAIN_MISMATCH')) client.http.forgetChain()

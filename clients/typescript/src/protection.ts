@@ -2,20 +2,32 @@
 import { utf8ToBytes } from '@noble/hashes/utils.js'
 import { type Demands, demandsOf } from './demands.js'
 import { checked, checkOf, padded, READERS_MAX, sealFields } from './envelope.js'
+import { PaymentError } from './errors.js'
 import { type Content, envelopesOf, fieldsOf, withFields, withoutTerms } from './fields.js'
 import { canonical, parseExact } from './json.js'
 import { type PublicKey, type Signer, SigningKey } from './keys.js'
 import { Prepared } from './prepared.js'
 import type { Reader } from './reader-keys.js'
 import { readerKey } from './readers.js'
-import type { Reads } from './reads.js'
+import { hasProtocol, type Reads } from './reads.js'
 import { readersOf, type Seal } from './seal-paths.js'
-import type { Signed } from './signed.js'
+import { namesIn, type Signed } from './signed.js'
 import { randomSalt, withTerms } from './terms.js'
 import { bodyOf, hashOf, type Transaction } from './transaction.js'
 
 /** The greatest size of a slot, and of an envelope without its slots and its value. */
 const SLOT_BYTES = 310
+
+/** Checks the names in data and metadata, as a validator of this chain does. */
+export async function checkNamesOnChain(client: Reads, { asset, metadata }: Content): Promise<void> {
+  const { $cairn: _, ...own } = metadata ?? {}
+  const name = namesIn([asset, own]).find((it) => /^\$|\./.test(it) || it.includes('\0'))
+  if (name === undefined || (await hasProtocol(client, 6))) return
+  await client.currentHeight()
+  if (await hasProtocol(client, 6)) return
+  const message = `the key ${JSON.stringify(name)} has a dot, a null character or a leading $, which needs protocol 6`
+  throw new PaymentError(message, { code: 'KEY_NAME' })
+}
 
 export class Protection {
   private constructor(
@@ -128,6 +140,7 @@ export async function derived(write: Transaction, signer: Signer): Promise<{ sal
     signer instanceof SigningKey ? signer : new SigningKey((await signer.sign(utf8ToBytes('cairn/secret/1'))).slice(32))
   const reference = write.metadata?.$cairn?.class
   const metadata = withTerms(write.metadata, { class: reference && Object({ ...reference, version: undefined }) })
-  const request = hashOf(bodyOf(withoutTerms({ ...write, metadata }, 'salt', 'chain', 'until', 'group', 'register', 'claims')))
+  const changing = ['salt', 'chain', 'until', 'group', 'register', 'claims', 'admission']
+  const request = hashOf(bodyOf(withoutTerms({ ...write, metadata }, ...changing)))
   return { salt: secret.mac('cairn/salt/1', request, '0'), key: secret.mac('cairn/once/1', request, '0') }
 }

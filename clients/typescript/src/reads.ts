@@ -89,6 +89,22 @@ export class Reads {
     return new Pages(this.http, route`assets/${id}/history`, query)
   }
 
+  /** All that was made from an asset on this ledger, with the present holders. */
+  descendants(id: string, query?: Query<'assets/{id}/descendants'>): Pages<Api['Relative']> {
+    return new Pages(this.http, route`assets/${id}/descendants`, query)
+  }
+
+  /** All that an asset was made from on this ledger, the newest first. */
+  ancestors(id: string, query?: Query<'assets/{id}/ancestors'>): Pages<Api['Relative']> {
+    return new Pages(this.http, route`assets/${id}/ancestors`, query)
+  }
+
+  /** Whether the attestations of a class with `admits` admit a key. */
+  async admissions(name: string, key: PublicKey): Promise<Api['Admissions']> {
+    await this.currentHeight()
+    return this.get(route`classes/${name}/admissions`, { public_key: bareKey(key) })
+  }
+
   holders(id: string, query?: Query<'assets/{id}/holders'>): Pages<Api['Holding']> {
     return new Pages(this.http, route`assets/${id}/holders`, query)
   }

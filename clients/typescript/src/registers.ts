@@ -35,6 +35,12 @@ export interface RegisterRules {
   conserved_field?: string | null
   /** It needs protocol 5, and never ends. */
   editors?: Editors | null
+  /** Who may receive its shares. It needs protocol 6, like the two below, which never change. */
+  receivers?: 'anybody' | 'signing' | { attested: string } | null
+  /** Makes its attestations admit keys as the `receivers` of other classes. */
+  admits?: boolean | null
+  /** The parts of a split have at most the amount that it retires. */
+  conserved_amounts?: boolean | null
 }
 
 export type ClassReference = NonNullable<Api['Terms']['class']>
@@ -51,6 +57,7 @@ export interface RegisterTerms {
   edit?: { from: PublicKey[] }
   accept?: { class: string; version: number; number: number }
   reverses?: string
+  admission?: number
 }
 
 /** Present from protocol 5 on. */
@@ -73,7 +80,9 @@ export interface Standing
 }
 
 const REPEATED = ['records', 'compare', 'expires_field', 'conserved_field'] as const
-export const RULES = [...REPEATED, 'authority', 'decimals', 'one_share', 'custody', 'editors'] as const
+export const OF_PROTOCOL_6 = ['receivers', 'admits', 'conserved_amounts'] as const
+const OTHERS = ['authority', 'decimals', 'one_share', 'custody', 'editors'] as const
+export const RULES = [...REPEATED, ...OTHERS, ...OF_PROTOCOL_6] as const
 
 /** The term `register`, which repeats some rules of the class. */
 export function repeatedRules(rules: RegisterRules): RegisterRules | undefined {
@@ -82,8 +91,13 @@ export function repeatedRules(rules: RegisterRules): RegisterRules | undefined {
 }
 
 /** Whether an asset never leaves the shard that created it. */
-export function staysAtHome({ records, custody, expires_field }: RegisterRules): boolean {
-  return Boolean(records || custody || expires_field)
+export function staysAtHome({ records, custody, expires_field, receivers }: RegisterRules): boolean {
+  return Boolean(records || custody || expires_field || (receivers && receivers !== 'anybody'))
+}
+
+/** Whether only the first shard creates its assets, because that one keeps all admissions. */
+export function needsFirstShard({ admits, receivers }: RegisterRules): boolean {
+  return Boolean(admits || Object(receivers).attested)
 }
 
 /** The paths of all fields that the elements of `unique` name. */
@@ -96,7 +110,7 @@ export function withKeptRules<T extends RegisterRules>(definition: T, former: Re
   const next: RegisterRules = { ...definition }
   for (const name of RULES) {
     if (next[name] === undefined) Object.assign(next, { [name]: former[name] })
-    if (([undefined, null, false, 0] as unknown[]).includes(next[name])) delete next[name]
+    if (([undefined, null, false, 0, 'anybody'] as unknown[]).includes(next[name])) delete next[name]
   }
   if (next.compare === 'looks' && former.compare === 'looks2') next.compare = 'looks2'
   if (former.authority) {

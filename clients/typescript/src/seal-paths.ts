@@ -38,7 +38,7 @@ export function readersOf(values: Values, given: Seal, demands: Seal): Map<strin
     const isPresent = ['data', 'metadata'].some((root) => values.has(meant.replace(/^\w+/, root)))
     const near = [...clear]
       .flatMap((it) => withInner(...it))
-      .find((it) => isNear(it, meant, isPresent) && !covering(it))
+      .find((it) => (isNear(it, meant, isPresent) || spells(it, meant)) && !covering(it))
     if (near) throw new RangeError(`${near} would be sent in clear, and ${meant} is to be sealed: rename or seal it`)
   }
   return wanted
@@ -50,6 +50,12 @@ export function folded(name: string): string {
     .toLowerCase()
     .normalize('NFKD')
     .replace(/[^\p{Alphabetic}\p{N}]/gu, '')
+}
+
+/** Whether a name with dots reads like the field, a part of it, or an object around it. */
+function spells(path: string, meant: string): boolean {
+  const [own, other] = [`${path.replaceAll('\\.', '.')}.`, `${meant}.`]
+  return path.includes('\\.') && (own.startsWith(other) || other.startsWith(own))
 }
 
 /** Beside the field itself, `_id` or `discount %` is another field. In its place, it is probably that one. */

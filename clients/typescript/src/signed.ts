@@ -63,12 +63,13 @@ export function checkLimits({ text, fields }: Signed): void {
 }
 
 function checkNames(value: unknown): void {
-  if (typeof value !== 'object') return
-  for (const [name, it] of Object.entries(value ?? {})) {
-    if (/^\$|\./.test(name) || name.includes('\0')) {
-      const message = `the key ${JSON.stringify(name)} has a dot, a null character or a leading $`
-      throw new PaymentError(message, { code: 'KEY_NAME' })
-    }
-    checkNames(it)
-  }
+  const name = namesIn(value).find((it) => it.toLowerCase().startsWith('$cairn'))
+  if (name === undefined) return
+  throw new PaymentError(`the key ${JSON.stringify(name)} begins with $cairn, which is reserved`, { code: 'KEY_NAME' })
+}
+
+/** The names of the members at any depth. */
+export function namesIn(value: unknown): string[] {
+  if (typeof value !== 'object') return []
+  return Object.entries(value ?? {}).flatMap(([name, it]) => [name, ...namesIn(it)])
 }

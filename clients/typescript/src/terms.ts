@@ -91,6 +91,6 @@ export function withTerms(metadata: object | null | undefined, terms: Terms = {}
 export function repeatable(terms: Terms, isErased: boolean): unknown {
   // `home_asset` follows from the asset. A node that prunes names it only while the payer has shares.
   const changing = ['until', 'version', 'chain', 'group', 'salt', 'tally', 'home_asset', 'claims', 'unchanged']
-  const ignored = [...changing, ...(isErased ? ['files', 'request'] : [])]
+  const ignored = [...changing, 'admission', ...(isErased ? ['files', 'request'] : [])]
   return JSON.parse(JSON.stringify(terms, (name, value) => (ignored.includes(name) ? undefined : value)))
 }

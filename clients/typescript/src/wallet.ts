@@ -20,6 +20,7 @@ import { checkFuture, Payment, prepareMember, type Transfer } from './payment.js
 import { Prepared } from './prepared.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { nextPublication } from './readers.js'
+import { endRecall, type Recall, type Recalled, recall } from './recalls.js'
 import {
   type Acceptance,
   acceptRules,
@@ -151,6 +152,16 @@ export class Wallet {
   /** Ends a freeze. Returns `undefined` if there is none. */
   async unfreeze(freeze: Freeze): Promise<Sent | undefined> {
     return setFrozen(this.client, await withinReach(this.client, freeze), false, freeze.reason, this.#signers)
+  }
+
+  /** Freezes an asset and all that was made from it. After an error, the same call completes the recall. */
+  recall(lot: Recall): Promise<Recalled> {
+    return recall(this.client, lot, this.#signers)
+  }
+
+  /** Ends that. A descendant stays frozen if it was frozen by itself, or is also made from another stopped asset. */
+  endRecall(lot: Recall): Promise<Recalled> {
+    return endRecall(this.client, lot, this.#signers)
   }
 
   /** Gives shares to another owner, as the authority. Many outputs take several transactions. */

@@ -66,7 +66,7 @@ test('payments with metadata look their keys up first, in one request', async ()
 test('concurrent creations share lists, and a refusal fails one call', async () => {
   const { wallet, own, requests } = paying(await account(1n))
   await own.chainForTerms()
-  const all = await outcomes(times(40, (at) => wallet.create({ data: at === 20 ? { 'a.b': 1 } : { at } })))
+  const all = await outcomes(times(40, (at) => wallet.create({ data: at === 20 ? { '$cairn.x': 1 } : { at } })))
   assert.deepEqual(
     all.map((it) => it.isCommitted ?? it.code),
     times(40, (at) => at !== 20 || 'KEY_NAME'),
@@ -80,7 +80,7 @@ test('a refusal, a failing signer and too large an amount each fail one payment 
   const broken = new Wallet(own, { publicKey: held.owner, sign: () => Promise.reject(new Error('the KMS is down')) })
   const all = await outcomes([
     pay(),
-    pay({ metadata: { 'a.b': 1 } }),
+    pay({ metadata: { '$cairn.x': 1 } }),
     pay(),
     pay({}, broken),
     pay({ amount: 99n }),

@@ -66,7 +66,7 @@ test('the work is done once, and only with its transaction', { timeout: 300_000 
     outbox.commitBoth(db, payment, () => outbox.add(db, payment)),
     /await that first/,
   )
-  for (const [code, metadata] of Object.entries({ KEY_NAME: [{ 'a.b': 1 }], TX_TOO_LARGE: 'x'.repeat(70_000) })) {
+  for (const [code, metadata] of Object.entries({ KEY_NAME: [{ '$cairn.x': 1 }], TX_TOO_LARGE: 'x'.repeat(70_000) })) {
     await assert.rejects(outbox.add(db, { ...payment, metadata: { metadata } }), { code })
   }
   const denied = new Client(client.http.url, { fetch: async () => new Response('', { status: 401 }) })

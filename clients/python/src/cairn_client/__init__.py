@@ -27,6 +27,7 @@ from .errors import (
 from .exchange import Review, Swap
 from .group import Group
 from .keys import Signer, SigningKey
+from .lineage import Recall
 from .moves import Move, Moved
 from .payments import Escrow, Transfer
 from .postgres import AsyncOutbox, Entry, Outbox, Presigned
@@ -81,6 +82,7 @@ __all__ = [
     "ProvenRead",
     "Pruned",
     "ReaderKeys",
+    "Recall",
     "Receipt",
     "RecordTransaction",
     "RegisterWarning",

@@ -18,6 +18,7 @@ from .idempotency import use_of
 from .keys import Signer
 from .links import check_only_shard
 from .records import revision_terms
+from .response import answer_of
 from .rivals import until_first
 from .rules import stays_at_home
 from .sending import Sent
@@ -158,7 +159,14 @@ def earlier(session: Session, act: Act, signer: str) -> Flow[Sent | None]:
 
 def owned_alone(session: Session, act: Act) -> Flow[list[Unspent]]:
     yield from session.current_height()
-    held = yield from Wallet(session, act.asset, [act.from_]).holdings(None)
+    wallet = Wallet(session, act.asset, [act.from_])
+    held = yield from wallet.holdings(None)
+    if not held:
+        # A wallet leaves out the output of an attestation, which has no shares.
+        with answer_of(session.url):
+            for row in (yield from wallet.rows(act.from_)):
+                if "about" in (row["metadata"] or {}).get(TERMS, {}) and row["public_keys"] == [act.from_]:
+                    return [Unspent(OutputReference(act.asset, 0), act.from_, int(row["amount"]))]
     return [it for it in held if it.condition == act.from_]
 
 

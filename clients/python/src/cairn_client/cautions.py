@@ -2,6 +2,7 @@
 
 import time
 import warnings
+from contextlib import suppress
 
 from . import models, reads
 from .addresses import public_key
@@ -29,7 +30,11 @@ def warn(cautions: Flow[list[str]]) -> Flow[None]:
 
 
 def of_asset(session: Session, asset: str) -> Flow[list[str]]:
-    """Whether an asset is withdrawn, deleted, expired or frozen, or is made from a frozen one."""
+    """Why an asset or an attestation is not in force."""
+    with suppress(Pruned), answer_of(session.url):
+        if "status" in (shown := (yield from reads.asset(session, asset))):
+            return (yield from _of_state(session, asset, shown.get("state", {})))
+    # An earlier release gives no status, and a node that prunes has only the standing.
     now = yield from standing(session, asset)
     found = []
     with answer_of(session.url):
@@ -76,7 +81,9 @@ def of_parts(session: Session, asset: str) -> Flow[list[str]]:
         raise
     with answer_of(session.url):
         parts = [str(it["id"]) for it in page["items"]]
-    return [f"the freeze does not stop the parts of {asset}: {_listed(parts)}; freeze each"] if parts else []
+    return (
+        [f"the freeze does not stop the parts of {asset}: {_listed(parts)}; `recall` does"] if parts else []
+    )
 
 
 def of_frozen_issuer(session: Session, class_: str, key: str) -> Flow[list[str]]:
@@ -141,10 +148,36 @@ def _powers_in(definition: Json) -> set[str]:
     return {*definition.get("authority", {}).get("may", ()), *erasers, *(definition.keys() & {"editors"})}
 
 
+def _of_state(session: Session, asset: str, state: models.AssetState) -> Flow[list[str]]:
+    found: list[str | None] = []
+    if withdrawal := state.get("withdrawn_by"):
+        found.append((yield from _withdrawal_in(session, asset, withdrawal)))
+    elif state.get("deleted"):
+        found.append(f"record {asset} is deleted")
+    elif state.get("retired"):
+        found.append(f"asset {asset} is retired")
+    if (expiry := state.get("expires_ms")) is not None and expiry <= time.time() * 1000:
+        found.append(f"asset {asset} has expired at {time_text(expiry)}")
+    if freeze := state.get("frozen_by"):
+        found.append(f"asset {asset} is frozen by {freeze}")
+    for parent in state.get("frozen_parents", ()):
+        found.append(
+            f"asset {asset} is made from {parent['asset_id']}, which is frozen by {parent['frozen_by']}"
+        )
+    found += [
+        f"asset {asset} is made from {id}, which is withdrawn" for id in state.get("withdrawn_parents", ())
+    ]
+    return [message for message in found if message]
+
+
 def _withdrawal(session: Session, asset: str, now: models.Standing) -> Flow[str | None]:
     if "authority" not in now["rules"] or (found := (yield from reads.asset(session, asset)))["holders"]:
         return None
-    last = yield from reads.transaction(session, found["last_transaction"]["id"])
+    return (yield from _withdrawal_in(session, asset, found["last_transaction"]["id"]))
+
+
+def _withdrawal_in(session: Session, asset: str, transaction: str) -> Flow[str | None]:
+    last = yield from reads.transaction(session, transaction)
     if last.terms.get("authority", {}).get("act") != "withdraw":
         return None
     reason = f", for the reason {last.metadata['reason']!r}" if "reason" in last.metadata else ""

@@ -6,8 +6,8 @@ from urllib.parse import parse_qs
 
 from .canonical import Json, parse
 from .effects import Emit, Flow, Items
-from .errors import CairnError, InvalidAnswer, NotFound, VerifyError
-from .reads import exact
+from .errors import CairnError, InvalidAnswer, NotFound, Rejected, VerifyError
+from .reads import exact, unseen_in
 from .response import Response
 from .session import Session, with_query
 from .verifier import Expected, ProvenRead, Trust
@@ -40,12 +40,19 @@ def certified(
     return found
 
 
-def certified_items(session: Session, /, path: str, trust: Trust, **query: Any) -> Items[Any]:
-    """The same for all pages of a list. It is complete when the iteration ends."""
+def certified_items(
+    session: Session, /, path: str, trust: Trust, *, allow_partial: bool = False, **query: Any
+) -> Items[Any]:
+    """The same for all pages of a list. It is complete when the iteration ends.
+
+    It fails with `INCOMPLETE` if its filter could not see erased or sealed rows, unless `allow_partial` is set.
+    """
     while True:
         page = yield from certified(session, path, trust, **query)
         if page.value is None:
             raise NotFound(f"{path} does not exist", "NOT_FOUND")
+        if not allow_partial and (message := unseen_in(page.value)):
+            raise Rejected(f"{message}; read without the filter, or set allow_partial", "INCOMPLETE")
         for row in page.value["items"]:
             yield Emit(row)
         if not page.proven.next_cursor:

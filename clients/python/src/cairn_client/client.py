@@ -14,6 +14,7 @@ from . import (
     exchange,
     files,
     freezing,
+    lineage,
     links,
     moves,
     names,
@@ -124,6 +125,11 @@ class Client(Transport):
     unfreeze = blocking(freezing.unfreeze)
     prepare_freeze = blocking(freezing.prepare_freeze)
     freezes = blocking(freezing.freezes)
+    recall = blocking(lineage.recall)
+    end_recall = blocking(lineage.end_recall)
+    descendants = blocking_items(lineage.descendants)
+    ancestors = blocking_items(lineage.ancestors)
+    admissions = blocking(reads.admissions)
     reassign = blocking(authority.reassign)
     withdraw = blocking(authority.withdraw)
     prepare_reassignment = blocking(authority.prepare_reassignment)
@@ -233,6 +239,11 @@ class AsyncClient(AsyncTransport):
     unfreeze = awaitable(freezing.unfreeze)
     prepare_freeze = awaitable(freezing.prepare_freeze)
     freezes = awaitable(freezing.freezes)
+    recall = awaitable(lineage.recall)
+    end_recall = awaitable(lineage.end_recall)
+    descendants = async_items(lineage.descendants)
+    ancestors = async_items(lineage.ancestors)
+    admissions = awaitable(reads.admissions)
     reassign = awaitable(authority.reassign)
     withdraw = awaitable(authority.withdraw)
     prepare_reassignment = awaitable(authority.prepare_reassignment)

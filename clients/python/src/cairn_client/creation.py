@@ -21,7 +21,7 @@ from .errors import CairnError, NotFound, PaymentError, Pruned, Transient
 from .idempotency import Once, with_key
 from .keys import Signer
 from .protection import Protection, protection_of
-from .rules import following, repeated
+from .rules import OF_PROTOCOL_6, following, repeated
 from .sending import Sent, send, sign
 from .session import Session, with_query
 from .terms import Draft, metadata_of, recipients
@@ -77,6 +77,9 @@ def template(
             terms["register"] = repeated(class_)
     if asset.about is not None:
         terms["about"] = yield from _subject(session, asset.about)
+        if class_.get("admits") and "key" in terms["about"]:
+            last = yield from reads.admissions(session, class_["name"], asset.about)
+            terms["admission"] = last["number"] + 1
     metadata = yield from metadata_of(session, asset, issuer, terms)
     prepared = Prepared.create(data, metadata, shares, [issuer])
     protection = yield from protection_of(session, prepared.body, asset.seal, signer)
@@ -128,6 +131,8 @@ def prepare_class(session: Session, definition: Json, signer: str, *more: str) -
         yield from session.chain_for_registers(part)
     if part := part_of_protocol_5(data):
         yield from session.chain_for_registers(part, 5)
+    if part := next((it for it in OF_PROTOCOL_6 if it in data), None):
+        yield from session.chain_for_registers(f"`{part}` in a class", 6)
     return (yield from declaration(session, "class", data, signers))
 
 

@@ -13,9 +13,11 @@ def fields_of(body: Json) -> Json:
     def walk(path: str, value: object) -> Iterator[tuple[str, Any]]:
         for name, it in value.items() if isinstance(value, Mapping) else ():
             if name != TERMS:
-                yield f"{path}.{name}", it
+                # A name with a dot must not pass for a nested field.
+                inner = path + "." + name.replace(".", "\\.")
+                yield inner, it
                 if not is_envelope(it):
-                    yield from walk(f"{path}.{name}", it)
+                    yield from walk(inner, it)
 
     return dict([*walk("data", (body["asset"] or {}).get("data")), *walk("metadata", body["metadata"])])
 

@@ -29,7 +29,7 @@ def verify_file(session: Session, file: File, trust: Trust, **by: Unpack[Attache
     """The receipts of the oldest transactions that have attached a file, without revoked statements.
 
     Anybody can attach any file, so name the `asset` or the `signer`. With both, statements about the asset count too.
-    If the asset is withdrawn, deleted, expired or frozen, it warns with a `RegisterWarning`.
+    If the asset or the statement is not in force, it warns with a `RegisterWarning`.
     """
     if not isinstance(file, dict):
         raise TypeError("the file is a result of attachment(path)")
@@ -67,11 +67,12 @@ def verify_file(session: Session, file: File, trust: Trust, **by: Unpack[Attache
 
 def _receipt_of(session: Session, found: Parsed, trust: Trust) -> Flow[Receipt]:
     receipt = yield from verify(session, found.id, trust)
-    asset = found.terms.get("about", {}).get("asset", found.asset)
-    try:
-        messages = yield from cautions.of_asset(session, asset)
-    except (Pruned, Transient) as error:
-        messages = [f"it is unknown whether asset {asset} is still valid: {error}"]
+    messages: list[str] = []
+    for asset in filter(None, (found.asset, found.terms.get("about", {}).get("asset"))):
+        try:
+            messages += yield from cautions.of_asset(session, asset)
+        except (Pruned, Transient) as error:
+            messages.append(f"it is unknown whether asset {asset} is still valid: {error}")
     for message in messages:
         warnings.warn(message, RegisterWarning, stacklevel=1)
     return replace(receipt, warnings=tuple(messages))

@@ -1,6 +1,7 @@
 """The authority of a class freezes an asset or a key, and ends that."""
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import cast
 from urllib.parse import quote
@@ -10,7 +11,7 @@ from .addresses import public_key
 from .canonical import is_id
 from .creation import sign_and_send
 from .effects import Flow
-from .errors import PaymentError
+from .errors import PaymentError, Pruned
 from .keys import Signer
 from .links import check_only_shard
 from .response import answer_of
@@ -21,6 +22,9 @@ from .session import Session, with_query
 from .standing import standing
 from .statements import numbered
 from .transaction import Prepared
+
+# The beginning of the note that follows the reason in the freeze of a descendant.
+RECALL_NOTE = " [recall of "
 
 
 @dataclass(frozen=True)
@@ -108,6 +112,17 @@ def set_frozen(
     return until_first(attempt)
 
 
+def is_of_a_recall(session: Session, freeze: str) -> Flow[bool]:
+    return RECALL_NOTE in str(((yield from reads.transaction(session, freeze)).data or {}).get("reason"))
+
+
+def _check_outlasts_recalls(session: Session, asset: str, freeze: str) -> Flow[None]:
+    with suppress(Pruned):
+        if (yield from is_of_a_recall(session, freeze)):
+            why = "is frozen by the recall of another asset, whose end would also end this freeze"
+            raise PaymentError(f"{asset} {why}: unfreeze it, and freeze it again", "FROZEN")
+
+
 def no_power(power: str, asset: str) -> PaymentError:
     why = "its class lacked that power when the asset was created, or has dropped it"
     return PaymentError(f"no authority may {power} asset {asset}: {why}", "AUTHORITY_POWER")
@@ -130,6 +145,8 @@ def _statement(
     last = yield from freezes_of(session, subject)
     with answer_of(session.url):
         if last["frozen"] == frozen and (yield from session.agreed(is_done, "the freeze")):
+            if frozen and subject.asset and RECALL_NOTE not in reason:
+                yield from _check_outlasts_recalls(session, subject.asset, str(last["id"]))
             return None
         # The ledger names the cause if this number is not the next one, as after the power was dropped.
         number = last["number"] + 1 + (frozen == (last["number"] % 2 == 1))

@@ -27,7 +27,18 @@ _LOOKUPS_MAX = 2000
 _UNKNOWN = object()
 # Terms that depend on the moment of a call, and terms that an erasure removes.
 # `home_asset` follows from the asset. A node that prunes names it only while the payer has shares.
-_CHANGING = {"until", "version", "chain", "group", "salt", "tally", "home_asset", "claims", "unchanged"}
+_CHANGING = {
+    "until",
+    "version",
+    "chain",
+    "group",
+    "salt",
+    "tally",
+    "home_asset",
+    "claims",
+    "unchanged",
+    "admission",
+}
 _ERASABLE = {"files", "request"}
 
 

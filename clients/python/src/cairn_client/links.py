@@ -19,7 +19,7 @@ def links(session: Session) -> Flow[list[models.LedgerLink]]:
         return list(answer["links"])
 
 
-def check_only_shard(session: Session, what: str) -> Flow[None]:
+def check_only_shard(session: Session, what: str, remedy: str = "`Shards` with their list") -> Flow[None]:
     """Refuse an act that has to reach every shard, unless the caller has chosen this one from a list."""
     if session.shard:
         return
@@ -29,7 +29,7 @@ def check_only_shard(session: Session, what: str) -> Flow[None]:
         others = [it["name"] for it in all if it.get("shard") and it["state"] != "closed"]
     if others:
         message = f"this ledger has other shards ({', '.join(others)}), so the call would not reach {what}"
-        raise ShardError(f"{message}: use `Shards` with their list; nothing was sent", "OTHER_SHARDS")
+        raise ShardError(f"{message}: use {remedy}; nothing was sent", "OTHER_SHARDS")
 
 
 def link(session: Session, name: str, asset: str | None = None) -> Flow[models.LedgerLink]:

@@ -4,6 +4,8 @@ from typing import Literal, NotRequired, TypedDict
 
 from .canonical import Json
 
+Status = Literal["in_force", "expired", "frozen", "withdrawn", "retired", "tainted", "unchecked"]
+
 _Classified = TypedDict("_Classified", {"class": Json | None})
 
 
@@ -39,7 +41,10 @@ class AssetState(TypedDict, total=False):
     frozen_by: str
     frozen_parents: list[Json]
     parents_unchecked: bool
+    withdrawn_parents: list[str]
     withdrawn_by: str
+    retired: bool
+    moved_away: bool
     expires_ms: int
     deleted: bool
     revision: int
@@ -57,6 +62,7 @@ class Asset(_Classified):
     issuers: list[str]
     created: Moment
     parents: NotRequired[list[str]]
+    status: NotRequired[Status]
     state: NotRequired[AssetState]
     files: NotRequired[list[Json]]
     erased: NotRequired[Erased | None]
@@ -67,6 +73,21 @@ class AssetNow(Asset):
     holders: list[Holder]
     holders_complete: bool
     last_transaction: Json
+
+
+class Relative(TypedDict):
+    asset: Asset
+    status: Status
+    state: AssetState
+    holders: list[Holder]
+    holders_complete: bool
+    custodian: NotRequired[str]
+
+
+class Admissions(TypedDict):
+    admitted_by: str | None
+    number: int
+    as_of: int
 
 
 class Output(Holder):
@@ -104,6 +125,8 @@ class Attestation(_Classified):
     files: list[Json]
     created: Moment
     revoked: Json | None
+    status: NotRequired[Status]
+    state: NotRequired[AssetState]
     erased: NotRequired[Erased | None]
 
 
@@ -187,6 +210,7 @@ class Balance(Amounts):
     decimals: NotRequired[int]
     frozen_by: NotRequired[str | None]
     expires_ms: NotRequired[int | None]
+    status: NotRequired[Status]
 
 
 class Movement(TypedDict):
@@ -243,6 +267,8 @@ class Supply(TypedDict):
     home: NotRequired[AssetHome | None]
     issued: int
     retired: int
+    retired_by_owners: NotRequired[int]
+    withdrawn: NotRequired[int]
     moved_out: int
     moved_in: int
     circulating: int

@@ -16,6 +16,7 @@ from .fields import without_terms
 from .group import checked_hash
 from .keys import Signer
 from .payments import Transfer
+from .protection import check_names_on_chain
 from .session import Session
 from .transaction import TERMS, OutputReference, Parsed, Prepared, Share, Unspent, check_limits
 from .transport import AsyncTransport, Transport, awaitable, blocking
@@ -156,8 +157,9 @@ class _Call:
             template, protection = yield from creation.template(session, write, payer, self.signer)
         else:
             template, protection = yield from payments.template(session, write, self.signer)
-        # The claims of a record depend on the moment of a call, so they do not identify the work.
-        work = Prepared(without_terms(parse(template.to_json()), "claims"))
+        yield from check_names_on_chain(session, protection.content)
+        # The claims of a record and the number of an admission depend on the moment of a call, so they do not identify the work.
+        work = Prepared(without_terms(parse(template.to_json()), "claims", "admission"))
         request |= {"template": work.to_json(), "chain": (yield from session.chain_for_terms())}
         try:
             claim = yield from self.function("claim", request | {"height": session.height})

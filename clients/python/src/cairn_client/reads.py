@@ -1,5 +1,6 @@
 """Reads. Each is the word of one validator; `query` has the parameters of its route."""
 
+import warnings
 from collections.abc import Sequence
 from typing import Any, cast
 from urllib.parse import quote
@@ -8,7 +9,7 @@ from . import models
 from .addresses import public_key
 from .canonical import Json, checked_id
 from .effects import Emit, Flow, Items
-from .errors import NotFound, Pruned
+from .errors import NotFound, Pruned, RegisterWarning
 from .response import answer_of
 from .session import Session
 from .transaction import Parsed, voucher_id
@@ -17,6 +18,8 @@ _AMOUNTS = {
     "amount",
     "issued",
     "retired",
+    "retired_by_owners",
+    "withdrawn",
     "circulating",
     "moved_out",
     "moved_in",
@@ -29,7 +32,18 @@ def get(session: Session, /, path: str, **query: object) -> Flow[Json]:
     """Any route below /api/v2, such as `status`."""
     answer = yield from session.read(path, **query)
     with answer_of(session.url):
+        if message := unseen_in(answer):
+            warnings.warn(message, RegisterWarning, stacklevel=1)
         return dict(exact(answer))
+
+
+def unseen_in(answer: Json) -> str | None:
+    """Why a list or a count may lack rows, if it may."""
+    causes = " or ".join(
+        cause for cause in ("erased", "sealed", "malformed") if (answer.get("unseen") or {}).get(cause)
+    )
+    why = f"the filter could not see some rows, whose fields are {causes}"
+    return f"this answer may be incomplete: {why}" if causes else None
 
 
 def items(session: Session, /, path: str, **query: object) -> Items[Any]:
@@ -178,6 +192,13 @@ def supply(session: Session, /, asset: str, **query: object) -> Flow[models.Supp
     """The issued, retired and circulating shares."""
     answer = yield from get(session, f"assets/{checked_id(asset)}/supply", **query)
     return cast(models.Supply, answer)
+
+
+def admissions(session: Session, class_: str, key: str) -> Flow[models.Admissions]:
+    """Whether the attestations of a class with `admits` admit a key."""
+    yield from session.current_height()
+    answer = yield from get(session, f"classes/{quote(class_, '')}/admissions", public_key=public_key(key))
+    return cast(models.Admissions, answer)
 
 
 def account_statement(session: Session, /, owner: str, **query: object) -> Flow[models.AccountStatement]:

@@ -121,7 +121,7 @@ def record_history(session: Session, /, id: str, **query: object) -> Items[model
 def count_records(session: Session, /, **query: object) -> Flow[int]:
     """The number of rows that `records` has."""
     yield from session.chain_for_registers()
-    answer = yield from session.read("records/count", **query)
+    answer = yield from reads.get(session, "records/count", **query)
     with answer_of(session.url):
         return int(answer["count"])
 

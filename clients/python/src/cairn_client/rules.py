@@ -5,12 +5,14 @@ from .canonical import Json
 
 # Those that a transaction repeats in its term `register`, and all.
 _REPEATED = ("records", "compare", "expires_field", "conserved_field")
-_MEMBERS = (*_REPEATED, "authority", "decimals", "one_share", "custody", "editors")
+OF_PROTOCOL_6 = ("receivers", "admits", "conserved_amounts")
+_MEMBERS = (*_REPEATED, "authority", "decimals", "one_share", "custody", "editors", *OF_PROTOCOL_6)
+_OFF = (None, False, "anybody")
 
 
 def rules_in(definition: Json) -> Json:
     """The rules that are switched on."""
-    return {name: it for name, it in definition.items() if name in _MEMBERS and it not in (None, False)}
+    return {name: it for name, it in definition.items() if name in _MEMBERS and it not in _OFF}
 
 
 def repeated(definition: Json) -> Json | None:
@@ -20,7 +22,12 @@ def repeated(definition: Json) -> Json | None:
 
 def stays_at_home(rules: Json) -> bool:
     """Whether an asset never leaves the shard that created it."""
-    return any(map(rules.get, ("records", "custody", "expires_field")))
+    return any(map(rules.get, ("records", "custody", "expires_field", "receivers")))
+
+
+def needs_first_shard(rules: Json) -> bool:
+    """Whether only the first shard creates its assets, because that one keeps all admissions."""
+    return bool(rules.get("admits")) or isinstance(rules.get("receivers"), dict)
 
 
 def following(definition: Json, former: Json) -> Json:

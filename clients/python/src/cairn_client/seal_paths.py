@@ -54,7 +54,8 @@ def check_spelling(paths: Collection[str], values: Json, sealed: Collection[str]
     ]
     for meant, path in product(paths, clear):
         member = meant.partition(".")[2]
-        if _is_near(path, meant, f"data.{member}" in values or f"metadata.{member}" in values):
+        is_present = f"data.{member}" in values or f"metadata.{member}" in values
+        if _is_near(path, meant, is_present) or _spells(path, meant):
             raise ValueError(f"{path} would be sent in clear, and {meant} is to be sealed: rename or seal it")
 
 
@@ -65,10 +66,16 @@ def folded(name: str) -> str:
     return "".join(it for it in letters if it.isalnum() or (category(it)[0] == "M" and not combining(it)))
 
 
+def _spells(path: str, meant: str) -> bool:
+    """Whether a name with dots reads like the field, a part of it, or an object around it."""
+    names = path.replace("\\.", ".").split(".")
+    return "\\." in path and all(own == other for own, other in zip(names, meant.split("."), strict=False))
+
+
 def _is_near(path: str, meant: str, is_present: bool) -> bool:
     """Beside the field itself, `_id` or `discount %` is another field. In its place, it is probably that one."""
     if is_present:
-        return len({("._" in it, re.sub(r"[\s_-]", "", it.lower())) for it in (path, meant)}) == 1
+        return len({("._" in it, re.sub(r"[\s\\_-]", "", it.lower())) for it in (path, meant)}) == 1
     (root, *names), (part, _, member) = path.split("."), meant.partition(".")
     # Earlier commands declared `asset.price` as `data.asset.price`.
     wanted = member.removeprefix("asset.")

@@ -259,13 +259,18 @@ def _paid_asset(terms: Json) -> str | None:
 
 
 def check_names(value: object) -> None:
+    for name in names_in(value):
+        if name.lower().startswith(TERMS):
+            raise PaymentError(f"the key {name!r} begins with {TERMS}, which is reserved", "KEY_NAME")
+
+
+def names_in(value: object) -> Iterator[str]:
+    """The names of the members at any depth."""
     if isinstance(value, dict):
-        for name in value:
-            if name.startswith("$") or "." in name or "\0" in name:
-                raise PaymentError(f"the key {name!r} has a dot, a null character or a leading $", "KEY_NAME")
+        yield from value
         value = list(value.values())
     for it in value if isinstance(value, list) else ():
-        check_names(it)
+        yield from names_in(it)
 
 
 def _check(key: str, message: bytes, signature: bytes) -> None:

@@ -10,6 +10,7 @@ import { type Move, together } from '../moves.js'
 import { Payment, type Transfer } from '../payment.js'
 import { rememberedChange } from '../queue.js'
 import { agreed, Reads } from '../reads.js'
+import { needsFirstShard } from '../registers.js'
 import { sharedRead } from '../sharing.js'
 import { sum } from '../transaction.js'
 import type { Swap } from '../wallet.js'
@@ -115,10 +116,10 @@ export async function earlierSource(set: ShardSet, move: Move, payer: PublicKey)
   return used.find((it) => it !== home) ?? used[0]
 }
 
-/** The shard that creates all assets of a class with unique fields. */
+/** The shard that creates all assets of a class with unique fields or admissions. */
 export async function homeOfClass(set: ShardSet, name: string): Promise<Shard | undefined> {
-  const { unique, home } = await definitionOf(set, name)
-  if (!unique?.length) return undefined
+  const { unique, home, ...rules } = await definitionOf(set, name)
+  if (!unique?.length && !needsFirstShard(rules)) return undefined
   return home ? set.ofChain(home) : set.first
 }
 

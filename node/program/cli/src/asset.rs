@@ -20,6 +20,7 @@ mod split;
 mod standing;
 pub(super) mod stops;
 mod table;
+mod trace;
 pub(super) mod transfer;
 mod writing;
 
@@ -79,6 +80,8 @@ pub(super) enum Command {
     Show(show::Arguments),
     /// Show all transactions of an asset, oldest first
     History(history::Arguments),
+    /// List all that was made from an asset, with its holders, or all that it was made from
+    Trace(trace::Arguments),
     /// List the assets that a key owns, alone or with others
     List(list::Arguments),
     /// List the owners of an asset and their amounts
@@ -130,6 +133,7 @@ pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failur
         Command::History(arguments) => history::run(&arguments, context),
         Command::List(arguments) => list::run(&arguments, context),
         Command::Holders(arguments) => crate::accounts::holders(&arguments, context),
+        Command::Trace(arguments) => trace::run(&arguments, context),
         Command::Supply(arguments) => crate::accounts::supply(&arguments, context),
         Command::Receipt(arguments) => receipt(&arguments, context),
     }

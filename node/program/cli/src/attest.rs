@@ -183,7 +183,7 @@ fn line(it: &Json) -> Vec<String> {
     vec![
         text(&it["id"]),
         cells::numbered(it).unwrap_or_else(|| {
-            if it["revoked"].is_null() { "in force" } else { "revoked" }.to_owned()
+            crate::asset::stops::attestation_status(it, !it["revoked"].is_null()).to_owned()
         }),
         it["issuers"].elements().iter().map(names::cell).collect::<Vec<_>>().join(" and "),
         cell(&cells::data(it)),

@@ -3,7 +3,7 @@
 use cairn_base::exit::Failure;
 use cairn_client::{
     AuthorityAct, Condition, Error, FreezeTarget, OnShard, OutputReference, PublicKey, Query, Sent,
-    Subject, TransactionId, Unspent,
+    SigningKey, Subject, TransactionId, Unspent,
 };
 use cairn_ledger::register::REASON;
 use cairn_tables::json::Json;
@@ -39,7 +39,7 @@ pub(super) enum Command {
         #[command(flatten)]
         taking: Taking,
     },
-    /// Take shares out of circulation for ever, without the signature of their owner
+    /// Take shares out of circulation for ever, or end an attestation, without the signature of their owner
     Withdraw(Taking),
     /// Show whether an asset or a key is frozen and why, and what the authority may do
     Show {
@@ -68,6 +68,9 @@ pub(super) struct Target {
 pub(super) struct Freeze {
     #[command(flatten)]
     target: Target,
+    /// With --asset: also all that was made from it, which is a recall or its end
+    #[arg(long, requires = "asset")]
+    descendants: bool,
     #[command(flatten)]
     decision: Decision,
 }
@@ -78,7 +81,7 @@ pub(super) struct Taking {
     /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
     #[arg(long)]
     asset: AssetName,
-    /// The present owner
+    /// The present owner, or the signer of an attestation
     #[arg(long = "owner", alias = "from", value_name = "KEY", value_parser = names::key)]
     from: PublicKey,
     /// The amount to take [default: all that --owner owns alone]
@@ -187,7 +190,7 @@ fn reason_of(client: &Client, statement: &TransactionId) -> Result<Option<String
 }
 
 fn set_frozen(
-    Freeze { target, decision }: &Freeze,
+    Freeze { target, descendants, decision }: &Freeze,
     frozen: bool,
     context: &Context,
 ) -> Result<Printed, Failure> {
@@ -195,6 +198,14 @@ fn set_frozen(
     let ledgers = Ledgers::open(connection, context)?;
     let keys = signing.own_keys(context)?;
     let asset = target.asset.as_ref().map(|it| ledgers.resolve(it)).transpose()?;
+    if let Some(asset) = asset.filter(|_| *descendants) {
+        if signing.is_printed() {
+            return Err(Failure::general(
+                "a recall takes several transactions, which cannot be printed: give all keys, or freeze each asset of cairn asset trace",
+            ));
+        }
+        return recall(&ledgers, asset, frozen, reason, keys);
+    }
     let what = target.with(asset);
     let own = Vec::from_iter(&keys);
     let unchanged = match (frozen, asset) {
@@ -242,6 +253,47 @@ fn set_frozen(
     Ok(report(&subject, &done))
 }
 
+/// Freezes an asset and its descendants, or ends that.
+fn recall(
+    ledgers: &Ledgers,
+    asset: TransactionId,
+    frozen: bool,
+    reason: &str,
+    keys: Vec<SigningKey>,
+) -> Result<Printed, Failure> {
+    let keys = Vec::from_iter(keys.into_iter().map(std::sync::Arc::new));
+    let Client(client) = ledgers.first()?;
+    let recall = if frozen {
+        client.recall(&asset, reason, &keys)
+    } else {
+        client.end_recall(&asset, reason, &keys)
+    };
+    let recall = recall.map_err(|error| {
+        failure(error)
+            .advise("some assets may have this change already, and the same command completes it")
+    })?;
+    if !recall.unreached.is_empty() {
+        recall.unreached.iter().for_each(|id| note!("not frozen: {id}"));
+        return Err(Failure::general(format!(
+            "the asset and {} made from it are frozen, but these keys may not freeze {} more: ask the authorities of their classes",
+            recall.frozen.len(),
+            recall.unreached.len()
+        )));
+    }
+    if !frozen && !recall.frozen.is_empty() {
+        note!(
+            "{} assets that were made from it stay frozen for another cause",
+            recall.frozen.len()
+        );
+    }
+    let subject = [
+        ("asset_id", json!(asset)),
+        ("frozen", json!(frozen)),
+        ("frozen_descendants", json!(recall.frozen)),
+    ];
+    Ok(report(&subject, &on_one(recall.sent)))
+}
+
 /// Names what goes on in spite of a freeze, and adds the parts of an asset to the result.
 fn note_not_stopped(
     ledgers: &Ledgers,
@@ -253,7 +305,7 @@ fn note_not_stopped(
             let parts = parts_of(ledgers, id)?;
             if !parts.is_empty() {
                 note!(
-                    "warning: the freeze does not stop the assets that were made from it; freeze each that it should:"
+                    "warning: the freeze does not stop the assets that were made from it; --descendants freezes them too:"
                 );
                 parts.iter().for_each(|part| note!("  {part}"));
                 subject.push(("parts", json!(parts)));

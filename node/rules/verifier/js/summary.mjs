@@ -16,7 +16,9 @@ export function summary(receipt) {
     rows.push(['now', 'not known: a receipt does not show a later withdrawal, expiry or freeze'])
   }
   if (receipt.format > 2 && mayHaveDecimals(transaction.operation, terms)) {
-    rows.push(['unit', "these amounts lack their decimal point: the asset's class says how many decimals they have"])
+    const isOneShare = transaction.outputs?.length === 1 && transaction.outputs[0]?.amount === '1'
+    const unknown = "these amounts lack their decimal point: the asset's class says how many decimals they have"
+    rows.push(['unit', isOneShare ? 'one share, the smallest amount of the asset' : unknown])
   }
   const { parents = [], group, files = [] } = terms
   for (const parent of parents) rows.push(['made from', `asset ${parent}, of which the group retired shares`])

@@ -5,6 +5,13 @@
 //! This crate depends on no other crate of Cairn, so that an auditor can read all that it
 //! relies on. `docs/reference/receipt.md` describes the same checks in words.
 //!
+//! ```no_run
+//! let trust = cairn_verifier::Trust::read(&std::fs::read("genesis.json")?)?;
+//! let proven = trust.verify(&std::fs::read("receipt.json")?)?;
+//! println!("decided in block {}", proven.height);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
 //! Read in this order:
 //!
 //! 1. [`Trust::verify`]: the checks, in six steps.

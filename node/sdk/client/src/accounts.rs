@@ -66,6 +66,25 @@ impl Client {
         self.read_of_asset(&format!("/api/v2/assets/{asset}/supply"), query, Some(*asset))
     }
 
+    /// The same, with the parts of `retired` that owners have retired and that an authority has withdrawn. Those are
+    /// `None` from a validator that does not tell them apart.
+    pub fn supply_with_retirements(
+        &self,
+        asset: &TransactionId,
+        query: Query,
+    ) -> Result<(SupplyAt, Option<crate::api::accounts::Retirements>)> {
+        #[derive(serde::Deserialize)]
+        struct Answer {
+            #[serde(flatten)]
+            supply: SupplyAt,
+            #[serde(flatten)]
+            retirements: Option<crate::api::accounts::Retirements>,
+        }
+        let path = format!("/api/v2/assets/{asset}/supply");
+        let Answer { supply, retirements } = self.read_of_asset(&path, query, Some(*asset))?;
+        Ok((supply, retirements))
+    }
+
     fn read_of_asset<T: DeserializeOwned>(
         &self,
         path: &str,

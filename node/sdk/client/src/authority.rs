@@ -198,6 +198,9 @@ impl Client {
             && self.agreed_or_proven("the freeze", |it| Ok(it.freezes(class, subject)?.frozen))?
                 == frozen
         {
+            if let (true, Subject::Asset(asset), Some(freeze)) = (frozen, subject, last.id) {
+                self.check_outlasts_recalls(asset, &freeze, reason)?;
+            }
             return Ok(None);
         }
         // The ledger names the cause if this number is not the next one, as after the power was dropped.
@@ -442,7 +445,8 @@ impl Client {
     }
 
     fn listing_owner(&self, act: &AuthorityAct) -> Result<Vec<Unspent>> {
-        let pages = self.unspent_pages(&act.from, Some(&act.asset), self.current_height()?);
+        let pages =
+            self.unspent_pages_where(&act.from, Some(&act.asset), self.current_height()?, |_| true);
         Ok(pages.collect::<Result<Vec<_>>>()?.into_iter().flatten().map(|it| it.output).collect())
     }
 }

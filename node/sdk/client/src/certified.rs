@@ -47,6 +47,17 @@ impl Client {
 
     /// GETs a target. For a certified client, the response has the proven status, height and body.
     pub(crate) fn fetch(&self, target: &str) -> Result<Response> {
+        let answer = self.fetch_answer(target)?;
+        if target.contains("filter=") {
+            let unseen = crate::api::Unseen::in_answer(&answer.body);
+            if unseen.is_any() {
+                self.notify(&crate::Notice::Unseen(unseen));
+            }
+        }
+        Ok(answer)
+    }
+
+    fn fetch_answer(&self, target: &str) -> Result<Response> {
         let Some((trust, max_age)) = self.0.certified.as_ref().filter(|_| needs_proof(target))
         else {
             return self.request(self.current(), &Request { path: target, body: None });

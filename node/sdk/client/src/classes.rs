@@ -293,6 +293,13 @@ impl Client {
     fn rules_to_declare(&self, name: &str, given: &RegisterRules) -> Result<RegisterRules> {
         let mut rules = given.clone();
         let is_new = matches!(rules.compare, Some(Comparison::Looks2 | Comparison::Compact));
+        if rules.conserved_amounts || rules.admits || !rules.receivers.is_anybody() {
+            self.current_height()?;
+            let protocol = self.status()?.rules();
+            if !protocol.limits_receivers() {
+                return Err(TermsError::NoReceivers(protocol).into());
+            }
+        }
         if is_new || rules.editors.is_some() {
             self.chain_for_living_registers()?;
         }

@@ -408,6 +408,8 @@ impl<'a> Creation<'a> {
                 &asset.seals,
             )?,
         };
+        // The metadata of an equal call whose admission is in force.
+        let mut as_admitted = None;
         // After the protection, which refuses a unique value that is to be sealed.
         if let Some(class) = class.as_ref().filter(|_| terms.issue.is_none()) {
             let rules = client.listed_rules(class)?;
@@ -415,6 +417,14 @@ impl<'a> Creation<'a> {
             (own.register, own.unchanged) = (rules.repeated(), asset.unchanged.clone());
             if rules.records {
                 own.claims = client.claims((&class.reference(), &rules), None, &asset.data)?;
+            }
+            if let Some(Subject::Key(key)) = terms.about.filter(|_| rules.admits) {
+                let last = client.admissions(&class.name, &key)?;
+                if last.admitted_by.is_some() {
+                    own.admission = Some(last.number);
+                    as_admitted = Some(own.add_to(&metadata).map_err(PaymentError::Build)?);
+                }
+                own.admission = Some(last.number + 1);
             }
             metadata = own.add_to(&metadata).map_err(PaymentError::Build)?;
         }
@@ -448,6 +458,10 @@ impl<'a> Creation<'a> {
                 let earlier = made.protection.repeatable(&draft, &[secret], 0)?;
                 derived.ids.extend(earlier.ids);
                 derived.keys.extend(earlier.keys);
+            }
+            if let Some(metadata) = as_admitted {
+                let draft = Self { metadata, ..made.clone() }.draft()?;
+                derived.ids.extend(made.protection.repeatable(&draft, &[secret], 0)?.ids);
             }
             made.derived = Some(derived);
         }

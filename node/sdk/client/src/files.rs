@@ -1,5 +1,6 @@
 //! Proves by receipts that committed transactions have attached a file.
 
+use cairn_api_types::registers::AssetStatus;
 use cairn_base::clock;
 
 use crate::{
@@ -68,11 +69,13 @@ impl Client {
     }
 
     fn note_if_stopped(&self, found: &Parsed) {
-        let asset = match found.terms().and_then(|it| it.about) {
-            Some(Subject::Asset(asset)) => asset,
-            Some(Subject::Key(_)) => return,
-            None => found.asset(),
-        };
+        self.note_state(found.asset());
+        if let Some(Subject::Asset(asset)) = found.terms().and_then(|terms| terms.about) {
+            self.note_state(asset);
+        }
+    }
+
+    fn note_state(&self, asset: TransactionId) {
         let state = match self.asset_state(&asset) {
             Ok(state) => state,
             Err(cause) => {
@@ -80,12 +83,8 @@ impl Client {
                 return;
             }
         };
-        let is_stopped = state.withdrawn_by.is_some()
-            || state.deleted
-            || state.expires_ms.is_some_and(|it| it <= clock::unix_ms())
-            || state.frozen_by.is_some()
-            || !state.frozen_parents.is_empty();
-        if is_stopped {
+        if !matches!(state.status(clock::unix_ms()), AssetStatus::InForce | AssetStatus::Unchecked)
+        {
             self.notify(&Notice::Stopped { asset, state: &state });
         }
     }

@@ -29,6 +29,7 @@ pub mod holds;
 pub mod http;
 mod idempotency;
 mod ledger_time;
+mod lineage;
 mod links;
 mod motions;
 mod moves;
@@ -61,7 +62,7 @@ pub mod writes;
 pub use cairn_api_types::{self as api, ErrorCode, Event, EventId, Page};
 pub use cairn_ledger::{
     self as ledger,
-    class::{Authority, Comparison, Decimals, Editors, Power, RegisterRules},
+    class::{Authority, Comparison, Decimals, Editors, Power, Receivers, RegisterRules},
     condition::Condition,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     signature::SigningKey,
@@ -87,6 +88,7 @@ pub use self::{
     escrow::{EscrowEnd, Escrowed},
     exchange::{Group, GroupState, Party, Review, Split, Swap},
     files::AttachedBy,
+    lineage::Recall,
     moves::{Move, Moved},
     names::{AssetName, InvalidAssetName, Origin},
     notice::Notice,

@@ -113,6 +113,21 @@ impl fmt::Display for AssetName {
     }
 }
 
+impl Origin {
+    fn of(creation: &Parsed) -> Self {
+        Self {
+            id: creation.id(),
+            home: None,
+            is_from_state: false,
+            class: creation.terms().and_then(|terms| terms.class.clone()),
+            issuers: creation.signers(0).copied().collect(),
+            data: data_of(creation.bytes()),
+            erasure: creation.mark().map(|mark| mark.erasure),
+            amount: creation.outputs().iter().map(|output| u128::from(output.amount)).sum(),
+        }
+    }
+}
+
 impl Client {
     /// The id of the only asset with a name. An id needs no request.
     ///
@@ -295,17 +310,15 @@ impl Client {
         if !creation.terms().is_none_or(Terms::has_shares) {
             return Err(TermsError::NoShares(*id).into());
         }
-        let origin = Origin {
-            id: *id,
-            home: None,
-            is_from_state: false,
-            class: creation.terms().and_then(|terms| terms.class.clone()),
-            issuers: creation.signers(0).copied().collect(),
-            data: data_of(creation.bytes()),
-            erasure: creation.mark().map(|mark| mark.erasure),
-            amount: creation.outputs().iter().map(|output| u128::from(output.amount)).sum(),
-        };
-        Ok((origin, creation))
+        Ok((Origin::of(&creation), creation))
+    }
+
+    /// The same as [`Client::origin`] for an attestation; `None` for any other transaction.
+    #[doc(hidden)]
+    pub fn origin_of_attestation(&self, id: &TransactionId) -> Result<Option<Origin>> {
+        let creation = self.current_transaction(id)?;
+        let is_attestation = creation.terms().is_some_and(|terms| terms.about.is_some());
+        Ok(is_attestation.then(|| Origin::of(&creation)))
     }
 
     pub(crate) fn first_two(&self, class: &Class) -> Result<Vec<TransactionId>> {

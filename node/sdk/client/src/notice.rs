@@ -58,6 +58,8 @@ pub enum Notice<'a> {
     SealedFieldDropped(&'a str, u32),
     /// A validator is still building its index of accounts. Its answer has the progress.
     IndexBehind(&'a ErrorAnswer),
+    /// A list or a count may be incomplete, because its filter could not judge some rows.
+    Unseen(crate::api::Unseen),
     /// A certified read has passed the verification.
     Certified(&'a crate::read::ProvenRead),
     /// A stream was interrupted, and connects again.
@@ -73,9 +75,9 @@ pub enum Notice<'a> {
     VotedAlready,
     /// The first transaction is a statement that has attached the file, and the second has revoked it.
     Revoked(TransactionId, TransactionId),
-    /// The asset of a verified file is withdrawn, deleted, expired or frozen, or is made from a frozen one.
+    /// The asset or the attestation of a verified file is not in force.
     Stopped {
-        /// The asset that has the file, or that the statement with the file is about.
+        /// The asset or attestation that has the file, or the asset that such an attestation is about.
         asset: TransactionId,
         /// What stops it.
         state: &'a crate::api::registers::AssetState,

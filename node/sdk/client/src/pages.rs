@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, fmt, marker::PhantomData};
 
-use cairn_api_types::{Asset, BlockSummary, Output, Step};
+use cairn_api_types::{Asset, BlockSummary, Output, Step, Unseen};
 use serde::de::DeserializeOwned;
 
 use crate::{Client, Error, Fault, Height, Page, PublicKey, Result, TransactionId, http};
@@ -118,6 +118,7 @@ pub struct Pages<T> {
     /// The asset whose absence the status 404 means.
     asset: Option<TransactionId>,
     min_height: Height,
+    unseen: Unseen,
     rows: PhantomData<fn() -> T>,
 }
 
@@ -134,7 +135,16 @@ impl Client {
 
     /// All transactions of an asset, oldest first.
     pub fn history(&self, asset: &TransactionId) -> Pages<Step> {
-        let pages = self.pages(&format!("/api/v2/assets/{asset}/history"), Query::new());
+        self.pages_of_asset(asset, "history", Query::new())
+    }
+
+    pub(crate) fn pages_of_asset<T>(
+        &self,
+        asset: &TransactionId,
+        list: &str,
+        query: Query,
+    ) -> Pages<T> {
+        let pages = self.pages(&format!("/api/v2/assets/{asset}/{list}"), query);
         Pages { asset: Some(*asset), ..pages }
     }
 
@@ -155,6 +165,7 @@ impl Client {
             empty_pages: 0,
             asset: None,
             min_height: Height(0),
+            unseen: Unseen::default(),
             rows: PhantomData,
         }
     }
@@ -167,6 +178,11 @@ impl<T: DeserializeOwned> Pages<T> {
             Ok(page) => page.items.into_iter().map(Ok).collect(),
             Err(error) => vec![Err(error)],
         })
+    }
+
+    /// Why the filter could not judge some rows, by the pages so far. The list may then be incomplete.
+    pub fn unseen(&self) -> Unseen {
+        self.unseen
     }
 
     /// Changes the size of the following pages.
@@ -184,6 +200,9 @@ impl<T: DeserializeOwned> Pages<T> {
             return Err(self.client.missing_asset(asset));
         }
         let answer = answer.success()?;
+        if query.value("filter").is_some() {
+            self.unseen = self.unseen.or(Unseen::in_answer(&answer.body));
+        }
         let page = serde_json::from_slice(&answer.body).map_err(Fault::Page);
         page.and_then(|page| self.pass(page, query)).map_err(|fault| {
             self.client.fail_over(answer.at);

@@ -463,8 +463,12 @@ fn is_covered(path: &str, sealed: &Audiences) -> bool {
 
 /// Fails for a field in clear whose path is nearly `meant`. Validators accept it.
 fn check_spelling(meant: &str, contents: &[Vec<u8>], sealed: &Audiences) -> Result<()> {
-    let clear =
-        contents.iter().flat_map(|it| similar_fields(it, meant)).find(|it| !is_covered(it, sealed));
+    let is_sealed = |path: &str| is_covered(path, sealed);
+    let overlaps =
+        |path: &String| path.split('.').zip(meant.split('.')).all(|(own, other)| own == other);
+    let mut dotted = contents.iter().flat_map(|text| cairn_seal::dotted_fields(text, &is_sealed));
+    let mut similar = contents.iter().flat_map(|text| similar_fields(text, meant));
+    let clear = dotted.find(overlaps).or_else(|| similar.find(|path| !is_sealed(path)));
     clear.map_or(Ok(()), |path| Err(SealingError::Misspelled(path, meant.to_owned()).into()))
 }
 

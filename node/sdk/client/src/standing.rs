@@ -1,6 +1,6 @@
 //! What the rules of a register say about an asset, and the handovers between its custodians.
 
-use cairn_api_types::registers::{AssetState, Standing};
+use cairn_api_types::registers::{Admissions, AssetState, Standing};
 use cairn_base::clock;
 use cairn_ledger::{
     ids::ChainId,
@@ -21,6 +21,8 @@ use crate::{
 #[derive(Deserialize)]
 struct Shown {
     state: Option<AssetState>,
+    /// A validator that gives it leaves out only a state that is empty.
+    status: Option<IgnoredAny>,
     class: Option<IgnoredAny>,
     #[serde(default)]
     holders: Vec<IgnoredAny>,
@@ -107,10 +109,10 @@ impl Client {
         found.ok_or_else(|| self.missing_asset(asset))?.json()
     }
 
-    /// Whether an asset is withdrawn, deleted, expired or frozen, whether it was made from a frozen one, and who wrote
+    /// The state of an asset or an attestation, from which [`AssetState::status`] follows, and who wrote
     /// its present data. It is one validator's word. Look at it before you rely on the asset's data or files.
     pub fn asset_state(&self, asset: &TransactionId) -> Result<AssetState> {
-        if !self.has_registers()? {
+        if !self.has_registers()? && !self.status_with_protocol()?.rules().has_terms() {
             return Ok(AssetState::default());
         }
         let answer = match self.read_asset(asset) {
@@ -123,9 +125,16 @@ impl Client {
         let mut shown: Shown = answer.json()?;
         match shown.state.take() {
             Some(state) => Ok(state),
-            None if shown.class.is_none() => Ok(AssetState::default()),
+            None if shown.class.is_none() || shown.status.is_some() => Ok(AssetState::default()),
             None => self.state_by_standing(asset, Some(&shown)),
         }
+    }
+
+    /// Whether the attestations of a class with `admits` admit a key.
+    pub fn admissions(&self, class: &str, key: &PublicKey) -> Result<Admissions> {
+        let path = format!("/api/v2/classes/{}/admissions", self.newest_class(class)?.name);
+        self.current_height()?;
+        self.read_object(&path, crate::Query::new().owner(key))
     }
 
     /// The state for a validator that does not tell it. `shown` is its answer for the asset, if it has the blocks.

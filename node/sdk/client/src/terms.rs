@@ -102,7 +102,17 @@ pub(crate) fn repeatable(metadata: &Value<'_>, is_erased: bool) -> Vec<u8> {
         for (_, terms) in members.iter_mut().filter(|(name, _)| name == "$cairn") {
             strip(
                 terms,
-                &["until", "version", "chain", "group", "salt", "tally", "claims", "unchanged"],
+                &[
+                    "until",
+                    "version",
+                    "chain",
+                    "group",
+                    "salt",
+                    "tally",
+                    "claims",
+                    "unchanged",
+                    "admission",
+                ],
             );
             // It follows from the asset. A node that prunes names it only while the payer has shares.
             strip(terms, &["home_asset"]);

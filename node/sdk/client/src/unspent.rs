@@ -114,6 +114,17 @@ impl Client {
         asset: Option<&TransactionId>,
         min_height: Height,
     ) -> impl Iterator<Item = Result<Vec<Listed>>> + use<> {
+        self.unspent_pages_where(owner, asset, min_height, cairn_ledger::terms::Terms::has_shares)
+    }
+
+    /// The same for the outputs whose terms pass a test, so that it can find that of an attestation.
+    pub(crate) fn unspent_pages_where(
+        &self,
+        owner: &PublicKey,
+        asset: Option<&TransactionId>,
+        min_height: Height,
+        is_wanted: fn(&cairn_ledger::terms::Terms) -> bool,
+    ) -> impl Iterator<Item = Result<Vec<Listed>>> + use<> {
         let query = Query::new().owner(owner).spent(false).page_size(1000);
         let query = asset.into_iter().fold(query, Query::asset);
         let client = self.clone();
@@ -130,7 +141,7 @@ impl Client {
                 let terms = listed.metadata.and_then(|it| terms_in(it.get())).unwrap_or_default();
                 let is_in_escrow = listed.escrow.is_some()
                     || terms.escrow.iter().any(|it| it.output == output.spend.output.index);
-                outputs.extend(terms.has_shares().then_some(Listed {
+                outputs.extend(is_wanted(&terms).then_some(Listed {
                     output,
                     is_in_escrow,
                     has_condition,

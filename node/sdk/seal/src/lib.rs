@@ -29,6 +29,6 @@ pub use self::{
     opening::{in_clear, may_be_sealed},
     publication::Publication,
     salt::{has_data, has_salt},
-    tree::{folded, free_form, has_field, obstacle, similar_fields},
+    tree::{dotted_fields, folded, free_form, has_field, obstacle, similar_fields},
     writing::with_terms,
 };

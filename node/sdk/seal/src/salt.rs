@@ -45,7 +45,7 @@ pub(crate) fn needs_salt(transaction: &Value<'_>) -> bool {
 pub(crate) fn request(draft: &[u8]) -> Hash {
     let mut draft = tree::parse(draft);
     tree::remove(&mut draft, &["metadata", RESERVED], &["salt", "chain", "until", "group"]);
-    tree::remove(&mut draft, &["metadata", RESERVED], &["register", "claims"]);
+    tree::remove(&mut draft, &["metadata", RESERVED], &["register", "claims", "admission"]);
     tree::remove(&mut draft, &["metadata", RESERVED, "class"], &["version"]);
     if let Some(metadata) = tree::at(&mut draft, &["metadata"]) {
         let empty = Value::Object(Vec::new());

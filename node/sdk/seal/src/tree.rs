@@ -61,6 +61,27 @@ pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
     paths
 }
 
+/// The paths of the fields in clear that have a dot in their own name, so that they look like nested ones.
+#[doc(hidden)]
+pub fn dotted_fields(transaction: &[u8], is_sealed: &dyn Fn(&str) -> bool) -> Vec<String> {
+    let root = parse(transaction);
+    let data = root.get("asset").and_then(|asset| asset.get("data"));
+    let mut pending =
+        vec![("data".to_owned(), data), ("metadata".to_owned(), root.get("metadata"))];
+    let mut paths = Vec::new();
+    while let Some((outer, value)) = pending.pop() {
+        for (name, member) in value.and_then(Value::as_object).unwrap_or_default() {
+            let path = format!("{outer}.{name}");
+            if name.contains('.') {
+                paths.push(path);
+            } else if !is_sealed(&path) {
+                pending.push((path, Some(member)));
+            }
+        }
+    }
+    paths
+}
+
 /// A column often has its unit in brackets.
 fn without_unit(name: &str) -> String {
     name.split([')', ']', '）'])

@@ -20,6 +20,7 @@ from ..idempotency import D, NewKey, has_run, random_key
 from ..keys import Signer
 from ..moves import Moved
 from ..payments import Transfer, shares_of
+from ..rules import needs_first_shard
 from ..sending import Sent
 from ..terms import Deadline, Draft
 from ..transaction import Amount, Parsed
@@ -173,8 +174,9 @@ def _for_create(shards: ShardSet, asset: Create, issuer: str) -> Flow[Shard]:
 
 
 def _home_of_class(shards: ShardSet, name: str) -> Flow[Shard | None]:
-    """The shard that creates all assets of a class with unique fields."""
-    if not (definition := (yield from _class(shards, name))).get("unique"):
+    """The shard that creates all assets of a class with unique fields or admissions."""
+    definition = yield from _class(shards, name)
+    if not definition.get("unique") and not needs_first_shard(definition):
         return None
     return (yield from shards.of_chain(chain)) if (chain := definition.get("home")) else shards.all[0]
 

@@ -9,7 +9,9 @@ use cairn_accounts::csv::amount_cells;
 use cairn_base::exit::Failure;
 use cairn_client::{
     PublicKey, Query,
-    api::accounts::{Amounts, Balance, BalanceEntry, Cutoff, Holding, Supply, SupplyAt},
+    api::accounts::{
+        Amounts, Balance, BalanceEntry, Cutoff, Holding, Retirements, Supply, SupplyAt,
+    },
 };
 use cairn_ledger::link::LinkState;
 use serde_json::{Value, json};
@@ -107,12 +109,22 @@ pub(super) fn holders(parts: &[Part], when: &When, context: &Context) -> Result<
 }
 
 /// The sums, and their JSON with the supply of each shard.
-pub(super) fn supply(parts: &[Part], when: &When) -> Result<(Supply, Value), Failure> {
+pub(super) fn supply(
+    parts: &[Part],
+    when: &When,
+) -> Result<(Supply, Option<Retirements>, Value), Failure> {
     let shards = pin(parts, when)?;
     let mut all = Vec::new();
+    let mut retirements = Some(Retirements::default());
     for (shard, asset) in shards.iter().filter_map(|it| Some((it, it.part.asset?))) {
-        let SupplyAt { supply, .. } =
-            when_indexed(|| shard.part.client.library().supply(&asset, shard.query()))?;
+        let (SupplyAt { supply, .. }, own) = when_indexed(|| {
+            shard.part.client.library().supply_with_retirements(&asset, shard.query())
+        })?;
+        retirements = retirements.zip(own).map(|(mut sum, own)| {
+            sum.retired_by_owners += own.retired_by_owners;
+            sum.withdrawn += own.withdrawn;
+            sum
+        });
         all.push(supply);
     }
     let total = |of: fn(&Supply) -> u128| all.iter().map(of).fold(0, u128::saturating_add);
@@ -127,7 +139,7 @@ pub(super) fn supply(parts: &[Part], when: &When) -> Result<(Supply, Value), Fai
         ..all[0]
     };
     let each = Value::from_iter(shards.iter().zip(&all).map(|(shard, it)| shard.with(json!(it))));
-    Ok((sum, merged([json!(sum), json!({ "shards": each })])))
+    Ok((sum, retirements, merged([json!(sum), json!({ "shards": each })])))
 }
 
 /// Each holder with its sum, and with its amount on each shard.

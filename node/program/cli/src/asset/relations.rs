@@ -183,9 +183,10 @@ fn child(child: &Json) -> Vec<String> {
 }
 
 fn statement(statement: &Json) -> Vec<String> {
+    let status = stops::attestation_status(statement, !statement["revoked"].is_null());
     let state = match &statement["revoked"] {
-        Json::Null => cells::numbered(statement).unwrap_or_else(|| "in force".to_owned()),
-        revoked => format!("revoked {}", cells::time(&revoked["time_ms"])),
+        Json::Null => cells::numbered(statement).unwrap_or_else(|| status.to_owned()),
+        revoked => format!("{status} {}", cells::time(&revoked["time_ms"])),
     };
     let files = statement["files"].elements().iter().map(|file| format!("; file {}", file["name"]));
     vec![

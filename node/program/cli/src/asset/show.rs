@@ -97,6 +97,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     if circulating(&asset) > 0 {
         warnings.retain(|(name, _)| *name != "WITHDRAWN");
     }
+    if asset["status"].as_str().is_some() && kind(&asset) == "asset" {
+        let mut state = caveats.state.clone();
+        state.withdrawn_by = state.withdrawn_by.filter(|_| circulating(&asset) == 0);
+        let status = state.status(cairn_base::clock::unix_ms());
+        asset.set("status", json!(status));
+        warnings.insert(0, ("status", status.to_string()));
+    }
     if is_json {
         caveats.json().into_iter().for_each(|it| asset.set("standing", it));
         return Ok(Printed { table: format!("{asset}\n"), json: None });
@@ -332,7 +339,7 @@ fn state(asset: &Json) -> Vec<(&'static str, String)> {
         "statement" => {
             let of_key = || format!("key {}", names::cell(&about["key"]));
             let subject = about["asset"].as_str().map_or_else(of_key, |id| format!("asset {id}"));
-            let state = if held == 0 { "revoked" } else { "in force" };
+            let state = super::stops::attestation_status(asset, held == 0);
             vec![
                 ("about", subject),
                 ("state", cells::numbered(asset).unwrap_or_else(|| state.to_owned())),

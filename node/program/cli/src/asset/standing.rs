@@ -107,13 +107,15 @@ impl Caveats {
 
     /// What stops the asset, now or later. A command says it first.
     pub(crate) fn warnings(&self) -> Vec<(&'static str, String)> {
-        let Standing { frozen_by, expires_ms, .. } = &self.standing;
+        let frozen_by = &self.standing.frozen_by;
+        // Before protocol 6, only its state has the expiry of an attestation.
+        let expires_ms = self.standing.expires_ms.or(self.state.expires_ms);
         let frozen = frozen_by.map(|id| {
             let why = because(self.reason.as_deref());
             ("FROZEN", format!("by statement {id}, {why}: its owners cannot spend it"))
         });
         let expiry = expires_ms.map(|ms| {
-            if self.standing.is_expired(clock::unix_ms()) {
+            if ms <= clock::unix_ms() {
                 ("EXPIRED", format!("since {}: it gets no other owner", utc(ms)))
             } else {
                 (EXPIRES, format!("at {}: then it gets no other owner", utc(ms)))
@@ -130,8 +132,14 @@ impl Caveats {
             .state
             .parents_unchecked
             .then(|| ("parents", "not all of them were checked for a freeze".to_owned()));
+        let withdrawn_parents = self.state.withdrawn_parents.iter().map(|id| {
+            (
+                "PARENT WITHDRAWN",
+                format!("it was made from asset {id}: cairn asset show {id} says why"),
+            )
+        });
         let stops = self.ending().into_iter().chain(frozen).chain(expiry);
-        stops.chain(parents).chain(unchecked).collect()
+        stops.chain(parents).chain(withdrawn_parents).chain(unchecked).collect()
     }
 
     /// Its withdrawal or deletion.

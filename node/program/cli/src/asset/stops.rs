@@ -69,9 +69,10 @@ pub(crate) fn words(state: &AssetState) -> Vec<&'static str> {
     let all = [
         (is_withdrawn, "withdrawn"),
         (state.deleted && !is_withdrawn, "deleted"),
-        (state.expires_ms.is_some_and(|it| it <= clock::unix_ms()), "expired"),
+        (!state.retired && state.expires_ms.is_some_and(|it| it <= clock::unix_ms()), "expired"),
         (state.frozen_by.is_some(), "frozen"),
         (!state.frozen_parents.is_empty(), "parent frozen"),
+        (!state.withdrawn_parents.is_empty(), "parent withdrawn"),
     ];
     all.into_iter().filter_map(|(holds, word)| holds.then_some(word)).collect()
 }
@@ -79,6 +80,16 @@ pub(crate) fn words(state: &AssetState) -> Vec<&'static str> {
 /// The same for an item of the API with the member `state`.
 pub(crate) fn words_in(item: &Json) -> Vec<&'static str> {
     words(&serde_json::from_str(&item["state"].to_string()).unwrap_or_default())
+}
+
+/// The status of an attestation in an item of the API. A validator that gives none knows only whether it is revoked.
+pub(crate) fn attestation_status(item: &Json, is_revoked: bool) -> &'static str {
+    match item["status"].as_str() {
+        Some("withdrawn") => "withdrawn",
+        Some("expired") => "expired",
+        _ if is_revoked => "revoked",
+        _ => "in force",
+    }
 }
 
 /// A cell after its marks. Free-form data begins with a brace, so it cannot imitate them.

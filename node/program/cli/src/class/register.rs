@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{
-    Authority, ClassDefinition, Comparison, Decimals, Power, PublicKey, RegisterRules,
+    Authority, ClassDefinition, Comparison, Decimals, Power, PublicKey, Receivers, RegisterRules,
 };
 use cairn_tables::json::Json;
 use clap::{ArgGroup, Args};
@@ -35,6 +35,12 @@ pub(super) struct FixedFlags {
     /// A numeric field, such as carat, whose total a split cannot increase
     #[arg(long, value_name = "PATH")]
     conserved_field: Option<String>,
+    /// Let the parts of a split have at most the amount that it retires
+    #[arg(long)]
+    conserved_amounts: bool,
+    /// Let its attestations about keys admit them as the --receivers of other classes
+    #[arg(long)]
+    admits: bool,
 }
 
 /// The rules that any version can set.
@@ -66,6 +72,20 @@ pub(super) struct RegisterFlags {
     /// Let each asset have a custodian besides its owner; see cairn custody
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     custody: Option<bool>,
+    /// Who may receive new assets: anybody; signing, for keys that sign too; or attested:CLASS, for keys with an
+    /// attestation in force of a class with --admits
+    #[arg(long, value_name = "WHO", value_parser = receivers)]
+    receivers: Option<Receivers>,
+}
+
+fn receivers(text: &str) -> Result<Receivers, &'static str> {
+    let text = text.to_ascii_lowercase();
+    match text.split_once([':', '=']) {
+        None if text == "anybody" => Ok(Receivers::Anybody),
+        None if text == "signing" => Ok(Receivers::Signing),
+        Some(("attested", class)) => Ok(Receivers::Attested(class.to_owned())),
+        _ => Err("must be anybody, signing, or attested:CLASS"),
+    }
 }
 
 impl FixedFlags {
@@ -93,6 +113,8 @@ impl FixedFlags {
         rules.decimals = Decimals(self.decimals.unwrap_or(0));
         rules.records = self.records;
         rules.conserved_field.clone_from(&self.conserved_field);
+        rules.conserved_amounts = self.conserved_amounts;
+        rules.admits = self.admits;
         rules
     }
 }
@@ -104,6 +126,7 @@ impl RegisterFlags {
             self.expires_field.clone().or(rules.expires_field).filter(|_| !self.no_expiry);
         rules.one_share = self.one_share.unwrap_or(rules.one_share);
         rules.custody = self.custody.unwrap_or(rules.custody);
+        rules.receivers = self.receivers.clone().unwrap_or(rules.receivers);
         if let Some(issuers) = self.issuers_edit.filter(|it| *it || rules.editors.is_some()) {
             rules.editors.get_or_insert_default().issuers = issuers;
         }
@@ -295,6 +318,21 @@ pub(super) fn described(rules: &RegisterRules) -> Vec<(&'static str, String)> {
         ("custody", rules.custody.then(|| text("yes: an asset can have a custodian"))),
         ("expires field", rules.expires_field.clone()),
         ("conserved field", rules.conserved_field.clone()),
+        (
+            "conserved amounts",
+            rules.conserved_amounts.then(|| text("yes: a split cannot raise them")),
+        ),
+        ("admits", rules.admits.then(|| text("yes: its attestations admit receivers"))),
+        (
+            "receivers",
+            match &rules.receivers {
+                Receivers::Signing => Some(text("only keys that sign too")),
+                Receivers::Attested(class) => {
+                    Some(format!("only keys with an attestation of {class}"))
+                }
+                _ => None,
+            },
+        ),
     ];
     let mut fields = Vec::from_iter(single.into_iter().filter_map(|(name, it)| Some((name, it?))));
     if let Some(editors) = &rules.editors {
@@ -324,6 +362,9 @@ pub(super) fn summary(definition: &Json) -> String {
         (rules.custody, "custody"),
         (rules.expires_field.is_some(), "expiry"),
         (rules.conserved_field.is_some(), "conserved field"),
+        (rules.conserved_amounts, "conserved amounts"),
+        (rules.admits, "admits"),
+        (!rules.receivers.is_anybody(), "limited receivers"),
     ];
     let names = Vec::from_iter(all.into_iter().filter_map(|(has, name)| has.then_some(name)));
     if names.is_empty() { "-".to_owned() } else { names.join(", ") }

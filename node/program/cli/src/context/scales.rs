@@ -109,8 +109,16 @@ impl Ledgers {
     }
 }
 
-/// Whether a transaction leaves open that its amounts have decimals. `summary.mjs` of the verifier has the same rule.
-pub(crate) fn may_have_decimals(transaction: &Json) -> bool {
+/// The row on the unit of a transaction, if it needs one. `summary.mjs` of the verifier has the same rule.
+pub(crate) fn unit_row(transaction: &Json) -> Option<(&'static str, String)> {
+    let (name, text) = match transaction["outputs"].elements() {
+        [only] if only["amount"] == "1" => ("unit", "one share, the smallest amount of the asset"),
+        _ => UNIT_UNKNOWN,
+    };
+    may_have_decimals(transaction).then(|| (name, text.to_owned()))
+}
+
+fn may_have_decimals(transaction: &Json) -> bool {
     let terms = &transaction["metadata"]["$cairn"];
     let has = |name: &str| !terms[name].is_null();
     match transaction["operation"].as_str() {

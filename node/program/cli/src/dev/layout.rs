@@ -613,9 +613,9 @@ pub(super) mod tests {
         assert_eq!(four.code, ExitCode::DataDirectory, "{four}");
         let first = DevOptions { protocol: Some(1), ..PLAN };
         let refused = create_files(&scratch.0, &first).unwrap_err();
-        assert!(refused.message.contains("with protocol 5, and 1 was asked for"), "{refused}");
+        assert!(refused.message.contains("with protocol 6, and 1 was asked for"), "{refused}");
         let tikv = DevOptions { store: StoreKind::Tikv, ..PLAN };
-        for (name, plan, protocol) in [("first", first, 1), ("tikv", tikv, 5)] {
+        for (name, plan, protocol) in [("first", first, 1), ("tikv", tikv, 6)] {
             let another = Scratch::new(name);
             create_files(&another.0, &plan).unwrap();
             create_files(&another.0, &plan).unwrap();

@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn a_new_shard_has_the_protocol_of_the_first() {
-        for (asked, expected) in [(None, 5), (Some(3), 3), (Some(4), 4)] {
+        for (asked, expected) in [(None, 6), (Some(3), 3), (Some(4), 4)] {
             let scratch = Scratch::new("shard-protocols");
             layout::create_files(&scratch.0, &DevOptions { protocol: asked, ..PLAN }).unwrap();
             for ledger in plan(&scratch.0, Some(2), &PLAN).unwrap() {

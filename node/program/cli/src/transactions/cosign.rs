@@ -67,8 +67,7 @@ pub(super) fn sign(arguments: &Sign, context: &Context) -> Result<Printed, Failu
             file.display()
         )));
     }
-    let (name, text) = scales::UNIT_UNKNOWN;
-    let unit = scales::may_have_decimals(&transaction).then(|| (name, text.to_owned()));
+    let unit = scales::unit_row(&transaction);
     let rows = content(&transaction, Decimals(0))
         .into_iter()
         .chain(unit)

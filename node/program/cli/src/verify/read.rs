@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use cairn_api_types::Unseen;
 use cairn_base::{clock::unix_ms, exit::Failure};
 use cairn_tables::json::Json;
 use cairn_verifier::{
@@ -42,7 +43,7 @@ pub(crate) struct Arguments {
     /// Accept a question about an earlier block; height and age are then those of the signatures
     #[arg(long)]
     allow_past: bool,
-    /// Accept a list without its first or last pages
+    /// Accept a list without its first or last pages, or whose filter could not see erased or sealed rows
     #[arg(long)]
     allow_partial: bool,
 }
@@ -60,6 +61,14 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
         let why = format!("the list is not complete: add {page}, or pass --allow-partial");
         return Err(Failure::general(harmless(&why)));
     }
+    let answers = pages.iter().filter_map(|page| page.claim.result.as_deref());
+    let unseen =
+        answers.map(|text| Unseen::in_answer(text.as_bytes())).fold(Unseen::default(), Unseen::or);
+    let doubt = unseen.warning();
+    if let Some(doubt) = doubt.as_ref().filter(|_| !arguments.allow_partial) {
+        let why = format!("{doubt}. Certify it without the filter, or pass --allow-partial");
+        return Err(Failure::general(why));
+    }
     let claim = &first.claim;
     let mut fields = vec![
         ("proven", format!("the federation of {} gave this answer", first.chain)),
@@ -70,6 +79,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     ];
     fields.extend(basis.rows(&first.signers, first.signed_power, first.total_power));
     fields.extend(missing.as_ref().map(|page| ("not complete", format!("it lacks {page}"))));
+    fields.extend(doubt.map(|text| ("not complete", text)));
     let results = pages.iter().map(|page| page.claim.result.as_deref());
     fields
         .extend(results.clone().map(|it| ("result", it.unwrap_or("it does not exist").to_owned())));
@@ -86,7 +96,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     json.set("further_pages", Json::Array(results));
     json.set("next_cursor", json!(last.next_cursor));
     json.set("rests_on", basis.json(&first.signers, first.signed_power, first.total_power));
-    json.set("complete", json!(missing.is_none()));
+    json.set("complete", json!(missing.is_none() && !unseen.is_any()));
     Ok(Printed::fields(&fields, json))
 }
 

@@ -87,10 +87,7 @@ impl Content {
             let limit = "a receipt does not show a later withdrawal, expiry or freeze";
             rows.push(("now", format!("not known: {limit}")));
         }
-        if self.has_terms && scales::may_have_decimals(&self.transaction) {
-            let (name, text) = scales::UNIT_UNKNOWN;
-            rows.push((name, text.to_owned()));
-        }
+        rows.extend(scales::unit_row(&self.transaction).filter(|_| self.has_terms));
         rows.extend(self.terms.parents.iter().map(|parent| {
             ("made from", format!("asset {parent}, of which the group retired shares"))
         }));

@@ -215,7 +215,7 @@ fn each_column_has_a_name_or_a_flag_gives_it_one() {
         ("a,a\n1,2",                          "--field column_2=a_2",    Ok("{a:1,a 2:2}")),
         ("Inv. no.,$x\nT-1,y",                "",                        Err("--field 'Inv. no.=Inv no'…--field '$x=x'")),
         ("Inv. no.\nT-1",                     "--field Inv._no.=Inv_no", Ok("{Inv no:'T-1'}")),
-        ("a\nx",                              "--field a=$b",            Err("row 2…--field")),
+        ("a\nx",                              "--field a=$cairn.b",       Err("row 2…--field")),
         ("a,b\nx,1\ny,2,3\nz,3",              "",                        Err("column 3, row 3…no name")),
         ("a,b\nx,1\n,2",                      "--field b=",              Err("row 3…--skip 3")),
         ("T-1,Desk\nT-2,Chair",               "",                        Err("row 1…--no-header…--header 1")),

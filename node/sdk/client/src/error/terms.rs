@@ -29,6 +29,21 @@ pub enum TermsError {
         "this needs protocol 5, and this chain has protocol {0}: its members can upgrade it; nothing was sent"
     )]
     NoLivingRegisters(Protocol),
+    /// The chain has this protocol, in which a class neither limits its receivers nor conserves amounts.
+    #[error(
+        "this needs protocol 6, and this chain has protocol {0}: its members can upgrade it; nothing was sent"
+    )]
+    NoReceivers(Protocol),
+    /// A recall cannot end, because its asset was made from this frozen one.
+    #[error(
+        "the asset was made from {0}, which is frozen: end that freeze first, or unfreeze each asset by itself"
+    )]
+    FrozenAncestor(TransactionId),
+    /// A freeze would change nothing, and be lost with the end of a recall.
+    #[error(
+        "{0} is frozen by the recall of another asset, whose end would also end this freeze: unfreeze it, and freeze it again"
+    )]
+    Recalled(TransactionId),
     /// The class of this name has no authority.
     #[error("the class `{0}` has no authority")]
     NoAuthority(String),

@@ -106,6 +106,12 @@ impl<'a> Cut<'a> {
             if let Some(part) = holdings.row(&holdings.shard.id_of(asset)?)? {
                 amounts = plus(amounts, 1, part.balance.amounts);
                 row.frozen_by = row.frozen_by.or(part.frozen_by);
+                // Only the home of an asset knows what it was made from.
+                if part.frozen_by.is_some()
+                    || row.frozen_by.is_none() && part.balance.home != Some(asset)
+                {
+                    row.status = part.status;
+                }
             }
         }
         let home = row.balance.home.filter(|home| *home != asset);

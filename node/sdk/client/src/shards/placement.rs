@@ -65,10 +65,13 @@ impl Shards {
         }
     }
 
-    /// The shard that creates all assets of a class, if that has unique fields.
+    /// The shard that creates all assets of a class, if that has unique fields or needs admissions.
     pub(super) fn home_if_unique(&self, class: &str) -> Result<Option<&Client>> {
         let class = self.current_class(class)?;
-        (!class.unique.is_empty()).then(|| self.home_of_class(&class)).transpose()
+        let rules = self.0.iter().find_map(|shard| shard.listed_rules(&class).ok());
+        let has_home =
+            !class.unique.is_empty() || rules.is_some_and(|rules| rules.needs_first_shard());
+        has_home.then(|| self.home_of_class(&class)).transpose()
     }
 
     /// The shard of a creation with an idempotency key, and those that it gets with other values of `keyed_shards`.

@@ -191,6 +191,10 @@ fn terms(error: &TermsError) -> String {
             "this needs protocol 5, and this chain has protocol {protocol}; nothing was sent. Its members can \
              upgrade it: cairn federation upgrade --protocol 5"
         ),
+        TermsError::NoReceivers(protocol) => format!(
+            "this needs protocol 6, and this chain has protocol {protocol}; nothing was sent. Its members can \
+             upgrade it: cairn federation upgrade --protocol 6"
+        ),
         TermsError::NoRecord(id) => format!(
             "asset {id} is no record, because its class was not created with --records: cairn asset show prints it"
         ),
@@ -295,6 +299,10 @@ pub(crate) fn notice(notice: &Notice<'_>) {
             "warning: the new data leaves out `{}`, which is sealed in revision {revision}, so the record loses that field. A reader can open that revision, and write the value again",
             harmless(field)
         ),
+        Notice::Unseen(unseen) => {
+            static SAID: std::sync::Once = std::sync::Once::new();
+            SAID.call_once(|| unseen.warning().iter().for_each(|text| note!("warning: {text}")));
+        }
         Notice::VotedAlready => note!("this member has cast this vote already"),
         Notice::Revoked(statement, by) => {
             note!("statement {statement} is revoked, by transaction {by}")

@@ -1,0 +1,102 @@
+// The recall of a lot: a freeze of it, and of all that was made from it.
+import type { Api } from './api.js'
+import { PaymentError } from './errors.js'
+import { checkedReason, type Frozen, frozenOf, isOfRecall, RECALL_NOTE, setFrozen } from './freezes.js'
+import { publicKeys, type Signer } from './keys.js'
+import { checkOnlyShard } from './links.js'
+import { checkOptions } from './options.js'
+import type { Reads } from './reads.js'
+import type { Sent } from './sending.js'
+
+/** How often a recall looks for parts that were made while it froze the others. */
+const ROUNDS_MAX = 10
+
+/** Anybody can read the reason. */
+export interface Recall {
+  asset: string
+  reason: string
+}
+
+export interface Recalled {
+  /** The descendants that are frozen. */
+  frozen: string[]
+  /** Those that still have shares, and that these keys may not freeze. Their owners can sell them. */
+  unreached: string[]
+  sent: Sent[]
+}
+
+export async function recall(client: Reads, given: Recall, signers: Signer[]): Promise<Recalled> {
+  const sent = await setRoot(client, given, true, signers)
+  for (let round = 0; round < ROUNDS_MAX; round += 1) {
+    const result: Recalled = { frozen: [], unreached: [], sent }
+    const due: Frozen[] = []
+    for (const relative of await currentDescendants(client, given.asset)) {
+      const target = !relative.state.frozen_by && (await targetFor(client, relative, signers))
+      if (target) due.push(target)
+      else if (relative.state.frozen_by) result.frozen.push(relative.asset.id)
+      else if (relative.holders.length > 0) result.unreached.push(relative.asset.id)
+    }
+    if (due.length === 0) return result
+    sent.push(...(await setAll(client, due, true, `${given.reason}${RECALL_NOTE}${given.asset}]`, signers)))
+  }
+  throw new PaymentError(`new parts of ${given.asset} keep appearing: repeat the recall`, { code: 'CONTENDED' })
+}
+
+export async function endRecall(client: Reads, given: Recall, signers: Signer[]): Promise<Recalled> {
+  await client.currentHeight()
+  const [parent] = (await client.asset(given.asset)).state?.frozen_parents ?? []
+  if (parent) {
+    const remedy = 'end that freeze first, or unfreeze each asset by itself'
+    throw new PaymentError(`the asset was made from ${parent.asset_id}, which is frozen: ${remedy}`, { code: 'FROZEN' })
+  }
+  const result: Recalled = { frozen: [], unreached: [], sent: await setRoot(client, given, false, signers) }
+  const frozen = (await currentDescendants(client, given.asset)).filter(({ state }) => state.frozen_by)
+  const recalled = new Map<string, Frozen>()
+  for (const relative of frozen) {
+    const isRecalled = await isOfRecall(client, String(relative.state.frozen_by))
+    const target = isRecalled && (await targetFor(client, relative, signers))
+    if (target) recalled.set(relative.asset.id, target)
+  }
+  const due: Frozen[] = []
+  for (const { asset, state } of frozen) {
+    const isClean =
+      !state.withdrawn_parents?.length &&
+      !state.parents_unchecked &&
+      (state.frozen_parents ?? []).every((parent) => recalled.has(parent.asset_id))
+    const target = isClean && recalled.get(asset.id)
+    if (target) due.push(target)
+    else result.frozen.push(asset.id)
+  }
+  result.sent.push(...(await setAll(client, due, false, given.reason, signers)))
+  return result
+}
+
+async function setRoot(client: Reads, given: Recall, frozen: boolean, signers: Signer[]): Promise<Sent[]> {
+  checkOptions(given, ['asset', 'reason'])
+  const target = await frozenOf(client, { asset: given.asset })
+  await checkOnlyShard(client, 'the parts there', '`cairn authority freeze --descendants`')
+  return setAll(client, [target], frozen, checkedReason(given.reason), signers)
+}
+
+async function setAll(client: Reads, targets: Frozen[], frozen: boolean, reason: string, signers: Signer[]) {
+  const committed: Sent[] = []
+  for (const target of targets) {
+    const sent = await setFrozen(client, target, frozen, reason, signers, false)
+    if (sent) committed.push(sent)
+  }
+  return committed
+}
+
+async function currentDescendants(client: Reads, asset: string): Promise<Api['Relative'][]> {
+  await client.currentHeight()
+  return client.descendants(asset, { limit: 1000 }).toArray()
+}
+
+/** `undefined` unless these keys may freeze it. */
+async function targetFor(client: Reads, { asset }: Api['Relative'], signers: Signer[]): Promise<Frozen | undefined> {
+  const authority = asset.class && (await client.standing(asset.id)).authority
+  if (!asset.class || !authority?.may.includes('freeze')) return undefined
+  const signing = authority.keys.filter((key) => publicKeys(signers).includes(key))
+  const isEnough = signing.length > 0 && signing.length >= (authority.threshold ?? authority.keys.length)
+  return isEnough ? { class: asset.class.name, about: { asset: asset.id } } : undefined
+}

@@ -1,0 +1,56 @@
+//! `cairn asset trace`: all that was made from an asset, or all that it was made from.
+
+use cairn_base::exit::Failure;
+use cairn_client::api::registers::Relative;
+use cairn_tables::json::Json;
+
+use super::cells;
+use crate::{
+    console::print::{Printed, Row, Rows, cell},
+    context::{Context, client::failure, ledgers::Ledgers, names::AssetName, profile::Connection},
+};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Arguments {
+    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    asset: AssetName,
+    /// List all that it was made from instead, the newest first
+    #[arg(long)]
+    back: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
+    let ledgers = Ledgers::open(&arguments.connection, context)?;
+    let asset = ledgers.resolve(&arguments.asset)?;
+    let client = ledgers.first()?;
+    let library = client.library();
+    let relatives = if arguments.back {
+        library.all_ancestors(&asset)
+    } else {
+        library.all_descendants(&asset)
+    };
+    let mut rows = Rows::new(context.output, &["asset", "class", "status", "held by", "data"]);
+    rows.print(relatives.map_err(failure)?.iter().map(row).collect())?;
+    Ok(Printed::nothing())
+}
+
+fn row(relative: &Relative) -> Row {
+    let text = serde_json::to_vec(relative).expect("all names are texts");
+    let json = Json::parse(&text).unwrap_or_default();
+    let held = relative.holders.iter().zip(json["holders"].elements()).map(|(holder, keys)| {
+        let amount = relative.state.decimals.text(&holder.amount);
+        format!("{} ({amount})", cells::keys(&keys["public_keys"]))
+    });
+    let more = (!relative.holders_complete).then(|| "and more".to_owned());
+    let holders = Vec::from_iter(held.chain(more));
+    let line = vec![
+        relative.asset.id.to_string(),
+        cells::class(&json["asset"]),
+        relative.status.to_string(),
+        if holders.is_empty() { "-".to_owned() } else { holders.join(", ") },
+        cell(&cells::data(&json["asset"])),
+    ];
+    Row::line(line, &json)
+}

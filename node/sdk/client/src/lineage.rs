@@ -1,0 +1,376 @@
+//! What was made from an asset, what it was made from, and the recall of a lot with all that was made from it.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
+
+use cairn_api_types::{
+    AssetNow,
+    registers::{AssetState, Relative},
+};
+use cairn_ledger::register::REASON;
+
+use crate::{
+    Client, Error, FreezeTarget, Pages, PaymentError, Query, Result, Sent, Shards, SigningKey,
+    TransactionId,
+    writes::{Change, Step, WriteRequest},
+};
+
+/// How often a recall looks for parts that were made while it froze the others.
+const ROUNDS_MAX: usize = 10;
+
+/// The most freezes that are sent together.
+const FREEZES_MAX: usize = 500;
+
+/// The beginning of the note that follows the reason in the freeze of a descendant.
+const RECALL_NOTE: &str = " [recall of ";
+
+/// The descendants of a recalled asset, after [`Client::recall`] or [`Client::end_recall`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Recall {
+    /// Those that are frozen.
+    pub frozen: Vec<TransactionId>,
+    /// After a recall, those that still have shares, and that these keys may not freeze. Their owners can sell them.
+    pub unreached: Vec<TransactionId>,
+    /// The freezes, or their ends, that this call has committed.
+    pub sent: Vec<Sent>,
+}
+
+#[derive(Clone, Copy)]
+enum Direction {
+    Descendants,
+    Ancestors,
+}
+
+impl Client {
+    /// All that was made from an asset on this ledger, with the present holders.
+    pub fn descendants(&self, asset: &TransactionId, query: Query) -> Pages<Relative> {
+        self.pages_of_asset(asset, "descendants", query)
+    }
+
+    /// All that an asset was made from on this ledger, the newest first.
+    pub fn ancestors(&self, asset: &TransactionId, query: Query) -> Pages<Relative> {
+        self.pages_of_asset(asset, "ancestors", query)
+    }
+
+    /// All current [`Client::descendants`]. With shards it has those of all, and names each asset by its id at home.
+    pub fn all_descendants(&self, asset: &TransactionId) -> Result<Vec<Relative>> {
+        self.whole_lineage(asset, Direction::Descendants)
+    }
+
+    /// The same for [`Client::ancestors`].
+    pub fn all_ancestors(&self, asset: &TransactionId) -> Result<Vec<Relative>> {
+        self.whole_lineage(asset, Direction::Ancestors)
+    }
+
+    /// Freezes an asset and all that was made from it, on all shards, with the keys of the authority. Look at
+    /// [`Recall::unreached`]. After an error, the same call completes the recall.
+    pub fn recall(
+        &self,
+        asset: &TransactionId,
+        reason: &str,
+        keys: &[Arc<SigningKey>],
+    ) -> Result<Recall> {
+        let first = self.write_freezes(&[*asset], true, reason, keys)?;
+        let mut recall = self.freeze_descendants(asset, reason, keys)?;
+        recall.sent.splice(..0, first);
+        Ok(recall)
+    }
+
+    /// Ends the freeze of an asset, and those of a recall on its descendants. One stays frozen if it was frozen by
+    /// itself, or was also made from another asset that is frozen or withdrawn.
+    pub fn end_recall(
+        &self,
+        asset: &TransactionId,
+        reason: &str,
+        keys: &[Arc<SigningKey>],
+    ) -> Result<Recall> {
+        self.check_recall_can_end(asset)?;
+        let first = self.write_freezes(&[*asset], false, reason, keys)?;
+        let mut recall = self.unfreeze_descendants(asset, reason, keys)?;
+        recall.sent.splice(..0, first);
+        Ok(recall)
+    }
+
+    /// Fails if the asset was made from a frozen one, whose recall may rely on this freeze.
+    #[doc(hidden)]
+    pub fn check_recall_can_end(&self, asset: &TransactionId) -> Result<()> {
+        let ancestors = self.all_ancestors(asset)?;
+        match ancestors.iter().find(|ancestor| ancestor.state.frozen_by.is_some()) {
+            Some(frozen) => Err(crate::TermsError::FrozenAncestor(frozen.asset.id).into()),
+            None => Ok(()),
+        }
+    }
+
+    /// [`Client::recall`], for an asset that is frozen already.
+    #[doc(hidden)]
+    pub fn freeze_descendants(
+        &self,
+        asset: &TransactionId,
+        reason: &str,
+        keys: &[Arc<SigningKey>],
+    ) -> Result<Recall> {
+        let reason = format!("{reason}{RECALL_NOTE}{asset}]");
+        let mut powers = Powers { client: self, keys, of_classes: HashMap::new() };
+        let mut sent = Vec::new();
+        for _ in 0..ROUNDS_MAX {
+            let mut recall = Recall::default();
+            let mut due = Vec::new();
+            for descendant in self.all_descendants(asset)? {
+                let (id, state) = (descendant.asset.id, &descendant.state);
+                if state.frozen_by.is_some() && self.is_frozen_on_other_shards(&descendant)? {
+                    recall.frozen.push(id);
+                } else if powers.may_freeze(&descendant)? {
+                    due.push(id);
+                } else if !descendant.holders.is_empty() || !descendant.holders_complete {
+                    recall.unreached.push(id);
+                }
+            }
+            if due.is_empty() {
+                return Ok(Recall { sent, ..recall });
+            }
+            sent.extend(self.write_freezes(&due, true, &reason, keys)?);
+        }
+        Err(PaymentError::Contended(ROUNDS_MAX).into())
+    }
+
+    /// [`Client::end_recall`], for an asset that is no longer frozen.
+    #[doc(hidden)]
+    pub fn unfreeze_descendants(
+        &self,
+        asset: &TransactionId,
+        reason: &str,
+        keys: &[Arc<SigningKey>],
+    ) -> Result<Recall> {
+        let mut powers = Powers { client: self, keys, of_classes: HashMap::new() };
+        let descendants = self.all_descendants(asset)?;
+        let mut recalled = HashSet::new();
+        for descendant in &descendants {
+            if let Some(freeze) = descendant.state.frozen_by
+                && powers.may_freeze(descendant)?
+                && self.home_of(&descendant.asset.id)?.is_of_a_recall(&freeze)?
+            {
+                recalled.insert(descendant.asset.id);
+            }
+        }
+        let mut recall = Recall::default();
+        let mut due = Vec::new();
+        for Relative { asset, state, .. } in &descendants {
+            if recalled.contains(&asset.id)
+                && self.is_stopped_only_by(&recalled, &asset.id, state)?
+            {
+                due.push(asset.id);
+            } else if state.frozen_by.is_some() {
+                recall.frozen.push(asset.id);
+            }
+        }
+        recall.sent = self.write_freezes(&due, false, reason, keys)?;
+        Ok(recall)
+    }
+
+    /// Whether no ancestor is withdrawn, and none is frozen but these.
+    fn is_stopped_only_by(
+        &self,
+        recalled: &HashSet<TransactionId>,
+        asset: &TransactionId,
+        state: &AssetState,
+    ) -> Result<bool> {
+        if !state.parents_unchecked {
+            let mut frozen = state.frozen_parents.iter().map(|parent| &parent.asset_id);
+            return Ok(state.withdrawn_parents.is_empty() && frozen.all(|id| recalled.contains(id)));
+        }
+        Ok(self.all_ancestors(asset)?.iter().all(|Relative { asset, state, .. }| {
+            state.withdrawn_by.is_none()
+                && (state.frozen_by.is_none() || recalled.contains(&asset.id))
+        }))
+    }
+
+    /// Fails if a freeze for this reason finds only that of a recall, which [`Client::end_recall`] would end.
+    pub(crate) fn check_outlasts_recalls(
+        &self,
+        asset: TransactionId,
+        freeze: &TransactionId,
+        reason: &str,
+    ) -> Result<()> {
+        match self.is_of_a_recall(freeze) {
+            Ok(true) if !reason.contains(RECALL_NOTE) => {
+                Err(crate::TermsError::Recalled(asset).into())
+            }
+            Err(error) if !error.is_pruned() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    fn is_of_a_recall(&self, freeze: &TransactionId) -> Result<bool> {
+        let transaction = self.transaction(freeze)?;
+        let whole: serde_json::Value =
+            serde_json::from_slice(transaction.bytes()).unwrap_or_default();
+        let reason = whole["asset"]["data"][REASON].as_str();
+        Ok(reason.is_some_and(|reason| reason.contains(RECALL_NOTE)))
+    }
+
+    /// An earlier call may have reached only some shards.
+    fn is_frozen_on_other_shards(&self, relative: &Relative) -> Result<bool> {
+        let (Some(shards), Some(class)) = (self.shards(), &relative.asset.class) else {
+            return Ok(true);
+        };
+        if self.home_of(&relative.asset.id)?.standing(&relative.asset.id)?.rules.stays_at_home() {
+            return Ok(true);
+        }
+        for shard in shards.all() {
+            let subject = crate::Subject::Asset(shards.id_on(shard, &relative.asset.id)?);
+            if !shard.freezes(&class.name, subject)?.frozen {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn home_of(&self, asset: &TransactionId) -> Result<Self> {
+        self.shards().map_or(Ok(self.clone()), |shards| shards.home(asset).cloned())
+    }
+
+    /// The freezes share requests and blocks.
+    fn write_freezes(
+        &self,
+        assets: &[TransactionId],
+        frozen: bool,
+        reason: &str,
+        keys: &[Arc<SigningKey>],
+    ) -> Result<Vec<Sent>> {
+        let request = |asset: &TransactionId| {
+            let (target, reason) = (FreezeTarget::Asset(*asset), reason.to_owned());
+            let change = Change::Freeze { target, frozen, reason, otherwise: None };
+            WriteRequest::new(vec![Step { change, signers: keys.to_vec() }], None)
+        };
+        keys.first().ok_or(PaymentError::NoKey)?;
+        let mut sent = Vec::new();
+        for chunk in assets.chunks(FREEZES_MAX) {
+            let requests = chunk.iter().map(request).collect();
+            let outcomes = match self.shards() {
+                Some(shards) => shards.write_each(requests),
+                None => self.write_each(requests),
+            };
+            for outcome in outcomes {
+                sent.extend(outcome?);
+            }
+        }
+        Ok(sent)
+    }
+
+    fn whole_lineage(&self, asset: &TransactionId, direction: Direction) -> Result<Vec<Relative>> {
+        match self.shards() {
+            Some(shards) => shards.lineage(asset, direction),
+            None => {
+                self.check_no_other_shards().and_then(|()| self.current_lineage(asset, direction))
+            }
+        }
+    }
+
+    fn current_lineage(
+        &self,
+        asset: &TransactionId,
+        direction: Direction,
+    ) -> Result<Vec<Relative>> {
+        let height = self.current_height()?;
+        let query = Query::new().page_size(1000);
+        let pages = match direction {
+            Direction::Descendants => self.descendants(asset, query),
+            Direction::Ancestors => self.ancestors(asset, query),
+        };
+        pages.at_least(height).items().collect()
+    }
+}
+
+/// Whether some keys may freeze the assets of each version of a class.
+struct Powers<'a> {
+    client: &'a Client,
+    keys: &'a [Arc<SigningKey>],
+    of_classes: HashMap<(String, u32), bool>,
+}
+
+impl Powers<'_> {
+    fn may_freeze(&mut self, relative: &Relative) -> Result<bool> {
+        let Some(class) = &relative.asset.class else { return Ok(false) };
+        let version = (class.name.clone(), class.version);
+        if let Some(known) = self.of_classes.get(&version) {
+            return Ok(*known);
+        }
+        let id = &relative.asset.id;
+        let authority = self.client.home_of(id)?.standing(id)?.authority;
+        let may_freeze = authority.is_some_and(|authority| {
+            let signs = |key: &&_| self.keys.iter().any(|own| own.public() == **key);
+            authority.may.contains(&crate::Power::Freeze)
+                && authority.keys.iter().filter(signs).count() >= authority.needed()
+        });
+        self.of_classes.insert(version, may_freeze);
+        Ok(may_freeze)
+    }
+}
+
+impl Shards {
+    /// A shard knows only its own splits, and a voucher's parents stay at its home. So the walk continues elsewhere from
+    /// each asset that it finds.
+    fn lineage(&self, root: &TransactionId, direction: Direction) -> Result<Vec<Relative>> {
+        let at_home = |id: &TransactionId| self.id_on(self.home(id)?, id);
+        let root = at_home(root)?;
+        let mut found = Vec::<Relative>::new();
+        let mut seen = HashSet::from([root]);
+        // Each with the shard that has walked on from it already.
+        let mut pending = vec![(root, None)];
+        while let Some((asset, walked_on)) = pending.pop() {
+            let home = self.home(&asset)?.index();
+            for shard in self.all().iter().filter(|shard| Some(shard.index()) != walked_on) {
+                if matches!(direction, Direction::Ancestors) && shard.index() != home {
+                    continue;
+                }
+                let relatives = match shard.current_lineage(&self.id_on(shard, &asset)?, direction)
+                {
+                    Err(Error::NotFound(_)) if shard.index() != home => continue,
+                    relatives => relatives.map_err(|error| shard.needed(error))?,
+                };
+                for relative in relatives {
+                    let id = at_home(&relative.asset.id)?;
+                    if seen.insert(id) {
+                        pending.push((id, Some(shard.index())));
+                        found.push(self.completed(relative, id, shard)?);
+                    }
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// A relative that a shard has listed, as its home has it, with its holders on all shards.
+    fn completed(
+        &self,
+        mut relative: Relative,
+        id: TransactionId,
+        lister: &Client,
+    ) -> Result<Relative> {
+        let home = self.home(&id)?;
+        for shard in self.all().iter().filter(|shard| shard.index() != lister.index()) {
+            let path = format!("/api/v2/assets/{}", self.id_on(shard, &id)?);
+            let answer =
+                shard.read(&path, Query::new().parameter("holders", 100), shard.seen_height());
+            let answer = answer.map_err(|error| shard.needed(error))?;
+            if answer.status == 404 {
+                continue;
+            }
+            let AssetNow { asset, holders, holders_complete, .. } = answer.json()?;
+            relative.holders.extend(holders);
+            relative.holders_complete &= holders_complete;
+            if shard.index() == home.index() {
+                relative.asset = asset;
+                relative.state = shard.asset_state(&id)?;
+                relative.status = relative.state.status(cairn_base::clock::unix_ms());
+            }
+        }
+        for parent in &mut relative.asset.parents {
+            *parent = self.id_on(self.home(parent)?, parent)?;
+        }
+        Ok(relative)
+    }
+}
