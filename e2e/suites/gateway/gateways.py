@@ -116,7 +116,7 @@ def request(port: int, method: str, path: str, body: Json = None, headers: dict[
 def exchange(
     connection: http.client.HTTPConnection, method: str, path: str, body: Json, headers: dict[str, str] | None
 ) -> Answer:
-    text = body if body is None or isinstance(body, str) else json.dumps(body)
+    text = body if body is None or isinstance(body, str | bytes) else json.dumps(body)
     with closing(connection):
         connection.request(method, path, text, {"Content-Type": "application/json"} | (headers or {}))
         response = connection.getresponse()

@@ -2,6 +2,7 @@
 
 import unittest
 from contextlib import ExitStack
+from pathlib import Path
 
 from waiting import until
 
@@ -10,13 +11,15 @@ from gateways import BASE_PORT, Answer, Caller, Json, Ledger, Replica, configure
 
 class Base(unittest.TestCase):
     ledger: Ledger
+    config: Path
     api: Caller
 
     @classmethod
     def setUpClass(cls) -> None:
         stack = cls.enterClassContext(ExitStack())
         cls.ledger = Ledger(stack, BASE_PORT, 1)
-        replica = Replica(stack, configure(stack), BASE_PORT + 10, cls.ledger.urls)
+        cls.config = configure(stack)
+        replica = Replica(stack, cls.config, BASE_PORT + 10, cls.ledger.urls)
         wait_until_ready(replica.port + 1)
         cls.api = Caller(replica.port)
 

@@ -2,14 +2,14 @@
 
 use std::net::IpAddr;
 
-use axum::http::{HeaderMap, Method, header, uri::Authority};
+use axum::http::{HeaderMap, header, uri::Authority};
 use cairn_client::ErrorCode;
 
 use crate::rejection::Rejection;
 
 /// `is_open` is whether the gateway has no credentials. A page can then reach it under the page's own host name, by DNS
-/// rebinding.
-pub(crate) fn check(method: &Method, headers: &HeaderMap, is_open: bool) -> Result<(), Rejection> {
+/// rebinding. Log shippers choose their own media types, so for them only `Origin` tells a page.
+pub(crate) fn check(needs_json: bool, headers: &HeaderMap, is_open: bool) -> Result<(), Rejection> {
     let text = |name: &str| headers.get(name).map(|it| it.to_str().unwrap_or("invalid"));
     let host = text("host").unwrap_or_default();
     if is_open && !is_loopback(host) {
@@ -26,9 +26,7 @@ pub(crate) fn check(method: &Method, headers: &HeaderMap, is_open: bool) -> Resu
         return Err(Rejection::new(ErrorCode::OriginForbidden, why));
     }
     let media_type = text("content-type").unwrap_or_default().split(';').next().unwrap_or_default();
-    if matches!(*method, Method::POST | Method::PUT)
-        && !media_type.trim().eq_ignore_ascii_case("application/json")
-    {
+    if needs_json && !media_type.trim().eq_ignore_ascii_case("application/json") {
         let why = "send the body with `Content-Type: application/json`, as `curl --json` does";
         return Err(Rejection::new(ErrorCode::MediaType, why));
     }
@@ -68,8 +66,7 @@ mod tests {
             headers.insert("host", "127.0.0.1:9980".parse().unwrap());
             headers.insert("content-type", "application/json".parse().unwrap());
             headers.insert(name, value.parse().unwrap());
-            let found =
-                [true, false].map(|is_open| check(&Method::POST, &headers, is_open).is_ok());
+            let found = [true, false].map(|is_open| check(true, &headers, is_open).is_ok());
             assert_eq!(found, expected, "{name}: {value}");
         }
     }

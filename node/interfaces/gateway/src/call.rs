@@ -71,7 +71,7 @@ pub(crate) fn run(
 ) -> Result<Reply, Rejection> {
     let texts = parameter_texts(route, request)?;
     let parameters = parameter_values(route, &texts);
-    let body = parse_body(route, request.body())?;
+    let body = if route.takes_events() { Value::Null } else { parse_body(route, request.body())? };
     let headers = &request.head.headers;
     let tags = headers.get_all(IF_MATCH).iter();
     let mut call = Call {
@@ -102,11 +102,13 @@ pub(crate) fn run(
     let handle = || {
         service.ledger.check()?;
         match route.handler {
-            Handler::Direct(answer) | Handler::ListOfWrites(answer) => answer(&call),
+            Handler::Direct(answer) | Handler::ListOfWrites(answer) | Handler::Events(answer) => {
+                answer(&call)
+            }
             Handler::Write { plan, answer } => writes::commit(&call, plan, answer),
         }
     };
-    if !route.is_write() || route.is_list() {
+    if !route.is_write() || route.is_list() || route.takes_events() {
         return handle();
     }
     log::begun(&call);

@@ -52,7 +52,7 @@ impl Components {
             let field = header("If-Match", true, "The `ETag` of the revision that is replaced");
             parameters.push(self.parameter(&field, "header"));
         }
-        if route.is_write() {
+        if route.is_write() && !route.takes_events() {
             let field = header(
                 "Idempotency-Key",
                 false,
@@ -86,6 +86,14 @@ impl Components {
             });
             operation["requestBody"] =
                 json!({"required": true, "content": {"application/json": {"schema": schema}}});
+        }
+        if route.takes_events() {
+            let events = self.schema(Kind::List(&Kind::FreeForm));
+            operation["requestBody"] = json!({
+                "required": true,
+                "description": "An array of events, one event, or an event on each line, under any media type",
+                "content": {"application/json": {"schema": events}},
+            });
         }
         operation
     }

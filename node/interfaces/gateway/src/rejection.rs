@@ -31,6 +31,8 @@ const IDEMPOTENCY_KEY_CLOSED: OwnCode = OwnCode(
 );
 pub(crate) const PRECONDITION_REQUIRED: OwnCode =
     OwnCode("PRECONDITION_REQUIRED", 428, "The request does not say which revision it replaces");
+pub(crate) const EVENTS_INVALID: OwnCode =
+    OwnCode("EVENTS_INVALID", 422, "No event of the request can ever be written");
 pub(crate) const SIGNER_FAILED: OwnCode =
     OwnCode("SIGNER_FAILED", 503, "The signer of the account has failed");
 pub(crate) const LEDGER_UNAVAILABLE: OwnCode =

@@ -7,7 +7,7 @@ use axum::{
     http::{HeaderValue, header},
     response::{IntoResponse, Response},
 };
-use cairn_client::{PublicKey, Sent, TransactionId, keys::address_of};
+use cairn_client::{PublicKey, Sent, TransactionId, api::registers::AssetStatus, keys::address_of};
 
 use crate::schema::answers::PRUNED;
 
@@ -91,6 +91,15 @@ impl Object {
     pub(crate) fn addresses(self, name: &str, keys: &[PublicKey]) -> Self {
         let addresses = Vec::from_iter(keys.iter().map(|key| quoted(&address_of(key))));
         self.json(name, &format!("[{}]", addresses.join(",")))
+    }
+
+    pub(crate) fn status(self, status: AssetStatus) -> Self {
+        self.json("status", &serde_json::json!(status))
+    }
+
+    /// Adds a list of ids, and leaves out an empty one.
+    pub(crate) fn ids(self, name: &str, ids: &[TransactionId]) -> Self {
+        self.texts(name, &Vec::from_iter(ids.iter().map(ToString::to_string)))
     }
 
     /// Adds a time of RFC 3339.

@@ -5,6 +5,7 @@ mod assets;
 mod authority;
 mod classes;
 mod creations;
+mod events;
 mod holds;
 mod keys;
 mod lists;
@@ -36,6 +37,8 @@ pub(crate) enum Handler {
     Write { plan: Planner, answer: Answerer },
     /// It takes a list of writes. Each is authorized, logged and counted by its own route, so `action` has no effect.
     ListOfWrites(fn(&Call<'_>) -> Answer),
+    /// It reads the body itself, whatever its media type is.
+    Events(fn(&Call<'_>) -> Answer),
 }
 
 /// Gives the transactions of a request, or none if the ledger has its effect already. It signs and sends nothing.
@@ -82,7 +85,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Route> {
     #[rustfmt::skip]
     let subjects = [
         classes::ROUTES, creations::ROUTES, payments::ROUTES, holds::ROUTES, records::ROUTES, authority::ROUTES,
-        lists::ROUTES, offers::ROUTES, keys::ROUTES, accounts::ROUTES, assets::ROUTES, transactions::ROUTES,
+        lists::ROUTES, events::ROUTES, offers::ROUTES, keys::ROUTES, accounts::ROUTES, assets::ROUTES, transactions::ROUTES,
     ];
     subjects.into_iter().flatten()
 }
@@ -95,6 +98,10 @@ impl Route {
 
     pub(crate) fn is_list(&self) -> bool {
         matches!(self.handler, Handler::ListOfWrites(_))
+    }
+
+    pub(crate) fn takes_events(&self) -> bool {
+        matches!(self.handler, Handler::Events(_))
     }
 
     /// The fields of its body.

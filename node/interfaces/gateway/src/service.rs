@@ -90,8 +90,9 @@ async fn answer(
     request: Request,
 ) -> Response {
     let id = exchange.request_id();
-    if let Err(rejection) =
-        browsers::check(request.method(), request.headers(), service.grants.is_none())
+    let needs_json = matches!(*request.method(), Method::POST | Method::PUT)
+        && !route.as_ref().is_ok_and(|route| route.takes_events());
+    if let Err(rejection) = browsers::check(needs_json, request.headers(), service.grants.is_none())
     {
         return rejection.into_response(&id, true);
     }
@@ -112,13 +113,14 @@ async fn answer(
             return response;
         }
     };
-    let bytes_max = if route.is_list() { LIST_BYTES_MAX } else { BODY_BYTES_MAX };
+    let bytes_max =
+        if route.is_list() || route.takes_events() { LIST_BYTES_MAX } else { BODY_BYTES_MAX };
     let admitted = exchange.admit(request, bytes_max).await;
     let request = match admitted.and_then(|it| charged(route, it)) {
         Ok(request) => request,
         Err(failure) => return exchange.problem(&failure),
     };
-    let can_repeat = request.head.headers.contains_key(IDEMPOTENCY_KEY);
+    let can_repeat = route.takes_events() || request.head.headers.contains_key(IDEMPOTENCY_KEY);
     let response = run(service, route, request, Arc::clone(&id)).await;
     response.unwrap_or_else(|rejection| rejection.into_response(&id, can_repeat))
 }

@@ -3,7 +3,10 @@
 mod sums;
 
 use cairn_client::{
-    ErrorCode, PublicKey, api::accounts::BalanceEntry, directory::NameList, keys::address_of,
+    ErrorCode, PublicKey,
+    api::{accounts::BalanceEntry, registers::AssetStatus},
+    directory::NameList,
+    keys::address_of,
 };
 
 pub(crate) use self::sums::sums;
@@ -48,16 +51,32 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
         let amounts = entry.balance.amounts;
         let scale = entry.decimals;
         let unless_zero = |shares: i128| (shares != 0).then(|| scale.text(shares));
-        Object::default()
+        let balance = Object::default()
             .text("asset_id", &entry.balance.asset_id)
             .text("amount", &scale.text(amounts.own))
             .optional_text("held", unless_zero(amounts.escrow_out))
             .optional_text("incoming", unless_zero(amounts.escrow_in))
             .optional_text("joint", unless_zero(amounts.joint))
             .flag("frozen", entry.frozen_by.is_some())
-            .flag("expired", has_passed(entry.expires_ms))
+            .flag("expired", has_passed(entry.expires_ms));
+        let status = status_of(call, entry)?.filter(|status| *status != AssetStatus::InForce);
+        Ok(status.into_iter().fold(balance, Object::status))
     };
-    Ok(Reply::page(page.items.iter().map(item).collect(), page.next_cursor))
+    let items = page.items.iter().map(item).collect::<Result<_, Rejection>>()?;
+    Ok(Reply::page(items, page.next_cursor))
+}
+
+/// A shard that has only vouchers of an asset does not know what it was made from.
+fn status_of(call: &Call<'_>, entry: &BalanceEntry) -> Result<Option<AssetStatus>, Rejection> {
+    let is_present = !call.parameters.has("until");
+    if call.ledger.all().len() == 1 || !is_present || entry.status != Some(AssetStatus::InForce) {
+        return Ok(entry.status);
+    }
+    let asset = &entry.balance.asset_id;
+    let mut state = call.ledger.home(asset)?.asset_state(asset)?;
+    // The account has shares, whatever has become of those at home.
+    (state.withdrawn_by, state.retired) = (None, false);
+    Ok(Some(state.status(cairn_base::clock::unix_ms())))
 }
 
 pub(crate) fn statement(call: &Call<'_>) -> Answer {

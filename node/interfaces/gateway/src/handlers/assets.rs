@@ -1,7 +1,7 @@
 //! Reads of assets, and their handovers between custodians.
 
 use cairn_client::{
-    Client, Origin, PublicKey,
+    Client, Error, Origin, PublicKey, TermsError, TransactionId,
     api::registers::AssetState,
     keys::address_of,
     writes::{Change, Step},
@@ -22,13 +22,22 @@ use crate::{
 
 pub(crate) fn asset(call: &Call<'_>) -> Answer {
     let (id, home) = call.current_asset()?;
-    let origin = home.origin_or_state(&id, &[])?;
+    let (origin, has_shares) = match home.origin_or_state(&id, &[]) {
+        Err(Error::Terms(error)) if matches!(*error, TermsError::NoShares(_)) => {
+            (home.origin_of_attestation(&id)?.ok_or(Error::Terms(error))?, false)
+        }
+        origin => (origin?, true),
+    };
     let state = home.asset_state(&id)?;
-    let custodian = if origin.class.is_some() { home.standing(&id)?.custodian } else { None };
+    let has_rules = has_shares && origin.class.is_some();
+    let custodian = if has_rules { home.standing(&id)?.custodian } else { None };
+    let decimals = if has_shares { call.scale(&id)?.0 } else { 0 };
     let asset = Object::default()
         .text("asset_id", &id)
         .optional_text("class", origin.class.as_ref().map(|class| class.name.clone()))
-        .json("decimals", &call.scale(&id)?.0)
+        .json("decimals", &decimals)
+        .status(state.status(cairn_base::clock::unix_ms()))
+        .ids("tainted_by", &tainting(&state))
         .and(content(call, home, &origin, &state)?)
         .optional_json("revision", state.revision.map(|revision| revision.to_string()))
         .and(shown_custodian(call, custodian)?)
@@ -81,7 +90,15 @@ fn content(
     Ok(Object::default().optional_json("data", data).flag("erased", is_erased))
 }
 
-fn shown_custodian(call: &Call<'_>, custodian: Option<PublicKey>) -> Result<Object, Rejection> {
+fn tainting(state: &AssetState) -> Vec<TransactionId> {
+    let frozen = state.frozen_parents.iter().map(|parent| parent.asset_id);
+    frozen.chain(state.withdrawn_parents.iter().copied()).collect()
+}
+
+pub(super) fn shown_custodian(
+    call: &Call<'_>,
+    custodian: Option<PublicKey>,
+) -> Result<Object, Rejection> {
     let Some(key) = custodian else { return Ok(Object::default()) };
     let name = call.service.directory.names(call, &[key])?.remove(&key);
     Ok(Object::default()

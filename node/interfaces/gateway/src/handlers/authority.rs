@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use cairn_client::{
-    AuthorityAct, Condition, Create, Error, ErrorCode, FreezeTarget, PublicKey, Sent, SigningKey,
-    Subject,
+    AuthorityAct, Condition, Create, Error, ErrorCode, FreezeTarget, OutputReference, PublicKey,
+    Sent, SigningKey, Subject, TransactionId,
     writes::{Change, Step},
 };
 
 use super::{Answer, Outcome, Plan, TO, only, payments::fields::cosigners};
 use crate::{
     call::{Call, amount},
-    rejection::Rejection,
+    rejection::{NOT_POSSIBLE, Rejection},
     reply::{Object, Reply},
 };
 
@@ -51,6 +51,27 @@ pub(crate) fn taken(call: &Call<'_>, outcome: Outcome) -> Answer {
         Err(_) => error.into(),
     })?;
     Ok(Reply::written(only(sent)))
+}
+
+pub(crate) fn attestation_withdrawal(call: &Call<'_>) -> Plan {
+    let id = call.asset_id(&call.parameters, "id")?;
+    let home = call.ledger.home(&id)?;
+    let made = home.current_height().and_then(|_| home.transaction(&id))?;
+    if made.terms().is_none_or(|terms| terms.about.is_none()) {
+        return Err(Rejection::at("id", ErrorCode::NotFound, "is not that of an attestation"));
+    }
+    if let Some(end) = home.revocation(&id)? {
+        let why = format!("the attestation has ended already, by transaction {end}");
+        return Err(Rejection::own(NOT_POSSIBLE, why).in_field("id"));
+    }
+    let issuer = made.inputs()[0].owners_before[0];
+    let act = AuthorityAct::withdraw(id, issuer, call.body.required("reason")?);
+    let change = Change::Act(act.spend(OutputReference { transaction: id, index: 0 }));
+    Ok(vec![Step { change, signers: signers(call, "authority")? }])
+}
+
+pub(crate) fn attestation_withdrawn(_: &Call<'_>, outcome: Outcome) -> Answer {
+    Ok(Reply::written(only(outcome?)))
 }
 
 /// The key of the account in a field, and those of the field `cosigners`.
@@ -110,11 +131,19 @@ fn set_frozen(call: &Call<'_>, frozen: bool) -> Plan {
             return Err(body.rejection("asset", ErrorCode::FieldValue, why));
         }
     };
+    if body.boolean("descendants") == Some(true) && !body.has("asset") {
+        return Err(body.rejection("descendants", ErrorCode::FieldValue, "needs `asset`"));
+    }
     let signers = signers(call, "authority")?;
     // The ledger checks that only where a freeze changes something.
     if !shard.is_authority_over(&target, &public_keys(&signers))? {
         let why = "is not the authority of the class, or needs more of its keys as `cosigners`";
         return Err(body.rejection("authority", ErrorCode::AuthoritySigner, why));
+    }
+    if let (FreezeTarget::Asset(asset), Some(true), false) =
+        (&target, body.boolean("descendants"), frozen)
+    {
+        shard.check_recall_can_end(asset)?;
     }
     let reason = body.required("reason")?.to_owned();
     let otherwise = note(call, Subject::Key(signers[0].public()), NO_CHANGE);
@@ -128,7 +157,52 @@ fn freeze_state(call: &Call<'_>, frozen: bool, sent: Vec<Sent>) -> Answer {
     {
         state = state.committed(written);
     }
+    if call.body.boolean("descendants") == Some(true) {
+        state = state.and(recall(call, frozen).map_err(|mut rejection| {
+            rejection.0.detail = format!(
+                "the asset itself has this state, and perhaps not all that was made from it; repeat the request: {}",
+                rejection.0.detail
+            );
+            rejection
+        })?);
+    } else if frozen && call.body.has("asset") {
+        // An error must not hide that the freeze is committed.
+        let unreached = not_stopped(call);
+        state = state.flag("unreached_unknown", unreached.is_err());
+        state = state.ids("unreached", &unreached.unwrap_or_default());
+    }
     Ok(Reply { sent, ..Reply::of(state) })
+}
+
+/// Gives the descendants of the asset its state.
+fn recall(call: &Call<'_>, frozen: bool) -> Result<Object, Rejection> {
+    let asset = call.asset_id(&call.body, "asset")?;
+    let home = call.ledger.home(&asset)?;
+    home.current_height()?;
+    // A late repetition must not undo what has been done since.
+    if home.standing(&asset)?.frozen_by.is_some() != frozen {
+        return Ok(Object::default());
+    }
+    let (reason, keys) = (call.body.required("reason")?, signers(call, "authority")?);
+    let recall = if frozen {
+        home.freeze_descendants(&asset, reason, &keys)?
+    } else {
+        home.unfreeze_descendants(&asset, reason, &keys)?
+    };
+    Ok(Object::default()
+        .json("changed_descendants", &recall.sent.len())
+        .ids("frozen_descendants", &recall.frozen)
+        .ids("unreached", &recall.unreached))
+}
+
+const UNREACHED_MAX: usize = 100;
+
+/// The first descendants of the asset that have shares, and are not frozen.
+fn not_stopped(call: &Call<'_>) -> Result<Vec<TransactionId>, Rejection> {
+    let asset = call.asset_id(&call.body, "asset")?;
+    let parts = call.ledger.home(&asset)?.all_descendants(&asset)?.into_iter();
+    let sellable = parts.filter(|part| part.state.frozen_by.is_none() && !part.holders.is_empty());
+    Ok(sellable.map(|part| part.asset.id).take(UNREACHED_MAX).collect())
 }
 
 /// Whether the transaction of a freeze only uses up its key. A pruned one counts as a freeze, so its id is shown.

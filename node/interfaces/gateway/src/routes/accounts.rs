@@ -70,6 +70,7 @@ const BALANCE: Schema = Schema { name: "Balance", fields: &[
     optional("joint",    Amount,  "What it owns together with others"),
     optional("frozen",   Boolean, "True if the authority has frozen the asset or the account"),
     EXPIRED,
+    Field { is_required: false, description: "The status of the shares; left out if they are in force", ..STATUS },
 ]};
 
 #[rustfmt::skip]

@@ -17,6 +17,9 @@ pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/withdraw", path: "/v1/withdrawals", summary: "Retire an owner's shares, as the authority",
         action: Action::Authority, body: Some(&WITHDRAW),
         handler: Write { plan: authority::withdrawal, answer: authority::taken }, ..POST },
+    Route { label: "gateway/withdrawAttestation", path: "/v1/attestations/{id}/withdraw", summary: "End an attestation, as the authority",
+        action: Action::Authority, parameters: &[Field { name: "id", kind: WholeAsset, ..ASSET }], body: Some(&WITHDRAW_ATTESTATION),
+        handler: Write { plan: authority::attestation_withdrawal, answer: authority::attestation_withdrawn }, ..POST },
 ];
 
 const AUTHORITY: Field =
@@ -35,6 +38,7 @@ const TAKEN_FROM_ADDRESS: Field = optional("from_address", Address(Holder), "In 
 const FREEZE: Schema = Schema { name: "FreezeRequest", fields: &[
     AUTHORITY, COSIGNERS, REASON,
     optional("asset",           WholeAsset,      "An asset, whoever owns it"),
+    optional("descendants",     Boolean,         "With `asset`: also all that was made from it, which is a recall or its end"),
     optional("class",           ClassName,       "In place of `asset`: all that one owner has of this class"),
     optional("account",         Name(Holder),    "With `class`: that owner"),
     optional("account_address", Address(Holder), "In place of `account`"),
@@ -65,5 +69,12 @@ const FREEZE_STATE: Schema = Schema { name: "FreezeState", fields: &[
     required("frozen",         Boolean, "The state that was asked for"),
     optional("transaction_id", Id,      "Left out if that was the state already"),
     optional("height",         NUMBER,  "The block that has committed it"),
+    optional("frozen_descendants", List(&Id), "With `descendants`: the assets made from it that are frozen now"),
+    optional("changed_descendants", NUMBER, "With `descendants`: how many freezes of them, or ends, this request has committed"),
+    optional("unreached_unknown", Boolean, "True if what was made from it could not be read"),
+    optional("unreached",      List(&Id), "After a freeze: assets made from it that their owners can still sell. Without `descendants`, up to 100"),
     PRUNED,
 ]};
+
+const WITHDRAW_ATTESTATION: Schema =
+    Schema { name: "WithdrawAttestationRequest", fields: &[AUTHORITY, COSIGNERS, REASON] };

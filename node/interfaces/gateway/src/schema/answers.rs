@@ -25,6 +25,14 @@ pub(crate) const FROZEN: Field = optional("frozen", Boolean, "True if the author
 pub(crate) const WITHDRAWN: Field =
     optional("withdrawn", Boolean, "True if the authority has withdrawn it");
 pub(crate) const EXPIRED: Field = optional("expired", Boolean, "True if the asset has expired");
+pub(crate) const STATUS: Field = required(
+    "status",
+    Kind::Word(
+        "AssetStatus",
+        &["withdrawn", "frozen", "tainted", "retired", "expired", "unchecked", "in_force"],
+    ),
+    "The first that applies. `tainted`: made from a frozen or withdrawn asset. `unchecked`: not all that it was made from could be read",
+);
 pub(crate) const NEXT: Field =
     optional("next", Text, "The `cursor` of the next page; left out on the last");
 

@@ -109,7 +109,8 @@ impl AsRef<[u8]> for ReservedBody {
 fn body_bytes(route: &Route, body: &[u8]) -> usize {
     let values = count_values(body);
     // A well-formed element has at least four values.
-    let elements = if route.is_list() { WRITES_MAX.min(values / 4) } else { 0 };
+    let elements =
+        if route.is_list() || route.takes_events() { WRITES_MAX.min(values / 4) } else { 0 };
     body.len() * COPIES + values * VALUE_BYTES + elements * ELEMENT_BYTES
 }
 

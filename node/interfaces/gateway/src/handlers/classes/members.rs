@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use cairn_client::{
-    ClassDefinition, ErrorCode, PublicKey, RegisterRules, keys::address_of, schema,
+    ClassDefinition, ErrorCode, PublicKey, Receivers, RegisterRules, keys::address_of, schema,
 };
 use serde::Serialize;
 
@@ -35,6 +35,7 @@ const PARTS: [Part; 4] = [
         plain: &[
             "name", "version", "description", "threshold", "reissuable", "decimals", "records", "one_share", "custody",
             "unique", "compare", "expires_field", "conserved_field", "data_schema", "metadata_schema", "salted",
+            "conserved_amounts", "admits",
         ],
         parties: &[
             ("administrators", ["administrators", "administrator_addresses"]),
@@ -57,6 +58,7 @@ pub(super) fn applied(
         changes.extend(part.changes(call)?);
     }
     changes.extend(home(call)?);
+    changes.extend(receivers(&call.body)?);
     changes.extend(removals(&call.body, &changes)?);
     let (mut class, mut rules) = former.changed(former_rules, &changes)?;
     if let Some((given, authority)) = call.body.object("authority").zip(rules.authority.as_mut()) {
@@ -117,6 +119,13 @@ pub(super) fn shown(
         Some((chain, shards)) => shards.of_chain(chain)?.shard_name().map(str::to_owned),
         None => None,
     };
+    let whole = match &rules.receivers {
+        Receivers::Signing => whole.text("receivers", &"signing"),
+        Receivers::Attested(class) => {
+            whole.text("receivers", &"attested").text("attested_by", class)
+        }
+        _ => whole,
+    };
     Ok(whole.optional_text("home", home))
 }
 
@@ -172,6 +181,21 @@ fn home(call: &Call<'_>) -> Result<Option<MemberChange>, Rejection> {
     let shards = call.client.shards().ok_or_else(|| refused("needs a ledger with shards"))?;
     let shard = shards.shard(name).map_err(|error| refused(&format!("is invalid: {error}")))?;
     Ok(Some(set("home", &shard.chain_for_terms()?)))
+}
+
+fn receivers(body: &Fields<'_>) -> Result<Option<MemberChange>, Rejection> {
+    let receivers = match (body.text("receivers"), body.text("attested_by")) {
+        (None, None) => return Ok(None),
+        (None | Some("attested"), Some(class)) => Receivers::Attested(class.to_ascii_lowercase()),
+        (Some("attested"), None) => return Err(body.missing("attested_by")),
+        (Some(_), Some(_)) => {
+            let why = "needs `attested` in `receivers`";
+            return Err(body.rejection("attested_by", ErrorCode::FieldValue, why));
+        }
+        (Some("signing"), None) => Receivers::Signing,
+        (Some(_), None) => Receivers::Anybody,
+    };
+    Ok(Some(set("receivers", &receivers)))
 }
 
 /// The field `remove`.

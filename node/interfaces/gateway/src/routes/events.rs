@@ -1,0 +1,33 @@
+//! Events from log shippers.
+
+use super::*;
+use crate::handlers::events;
+
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/writeEvents", path: "/v1/events", summary: "Create an asset for each event of a log shipper",
+        action: Action::Create, parameters: &[ISSUER, CLASS, ID_FIELDS], answer: Object(&RESULT),
+        handler: Handler::Events(events::write), ..POST },
+];
+
+const CLASS: Field = optional("class", ClassName, "The class of the events");
+
+#[rustfmt::skip]
+const ID_FIELDS: Field = optional("id_fields", Text,
+    "The fields that identify an event, such as `host,seq`. Without them, a repeated request writes its events again");
+
+#[rustfmt::skip]
+const PROBLEM_OF_EVENT: Schema = Schema { name: "EventProblem", fields: &[
+    required("number", NUMBER, "Its line, or its place in the array, from 1"),
+    required("code",   Text,   "The code of its fault"),
+    required("detail", Text,   "What is wrong with it"),
+]};
+
+#[rustfmt::skip]
+const RESULT: Schema = Schema { name: "EventsResult", fields: &[
+    required("written",  NUMBER, "The number of new events"),
+    required("repeated", NUMBER, "The number of those that the ledger had already"),
+    required("failed",   NUMBER, "The number of those that can never be written, and are left out"),
+    required("without_id", NUMBER, "The number of those that lack one of `id_fields`, and that a retry writes again"),
+    required("problems", List(&Object(&PROBLEM_OF_EVENT)), "The first 100 of those"),
+]};
