@@ -25,3 +25,7 @@ refused() {
     return 1
   fi
 }
+
+# post ROUTE JSON, and get ROUTE: calls of a gateway, by default that of `cairn dev --gateway 127.0.0.1:9980`.
+post() { get "$1" --json "$2"; }
+get() { curl --silent --show-error --fail-with-body --write-out '\n' "${GATEWAY:-localhost:9980}/v1/$1" "${@:2}"; }

@@ -94,7 +94,7 @@ pub(crate) const ALL: &[Definition] = &[
     },
     Definition {
         name: "protocol",
-        title: "validators of version 0.1.0 are upgraded one at a time, vote for protocol 5, and admit a fifth",
+        title: "validators of version 0.1.0 are upgraded one at a time, vote for protocol 6, and admit a fifth",
         alone: false,
         run: protocol::run,
     },

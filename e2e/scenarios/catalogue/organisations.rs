@@ -111,7 +111,7 @@ fn publish_genesis(scenario: &Scenario, members: &[Value]) -> anyhow::Result<()>
         })
     };
     let validators = members.iter().map(validator).collect::<anyhow::Result<_>>()?;
-    let genesis = Genesis::of_protocol(5, "shared".into(), [7; 16], validators)?;
+    let genesis = Genesis::of_protocol(6, "shared".into(), [7; 16], validators)?;
     let map = json!({
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "agreed" },
         "data": { "genesis.json": genesis.to_json() },

@@ -1,5 +1,5 @@
 //! A federation of the released program goes on with this one, a validator at a time. Then its members
-//! vote for protocol 5, and admit a further validator.
+//! vote for protocol 6, and admit a further validator.
 
 use anyhow::ensure;
 use serde_json::{Value, json};
@@ -23,11 +23,11 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     ensure!(status["protocol"].is_null(), "this is not the released program: {status}");
     let client = Client::committing(&federation.service(scenario)?, 2)?;
 
-    scenario.print("--- this program and protocol 5, in one edit");
+    scenario.print("--- this program and protocol 6, in one edit");
     let mut rollout = Rollout::begin(scenario, &federation)?;
-    federation.patch(scenario, json!({ "image": null, "chain": { "protocol": 5 } }))?;
+    federation.patch(scenario, json!({ "image": null, "chain": { "protocol": 6 } }))?;
     rollout.until_settled(scenario, &federation)?;
-    federation.wait_for_status(scenario, "protocol", &json!(5))?;
+    federation.wait_for_status(scenario, "protocol", &json!(6))?;
     client.wait_for_commits(20, TIMEOUT)?;
 
     scenario.print("--- a validator joins the upgraded chain");

@@ -122,17 +122,17 @@ class Flows(unittest.TestCase):
         with ThreadPoolExecutor(2) as both:
             self.assertEqual(sorted(both.map(send, range(2))), [False, True])
 
-    def test_any_text_is_a_value_and_most_are_keys(self):
+    def test_any_text_is_a_value_and_all_but_cairns_own_are_keys(self):
         """As BigchainDB's acceptance suite, which sends a list of texts that break programs."""
         texts = ["", " ", "undefined", "1E02", "-0", "0x0", "\\", '"', "'; DROP TABLE assets", "<script>alert(1)</script>"]
         texts += ["田中さんにあげて", "Ω≈ç√∫", "ثم نفس", "Z̮̞̠͙͔ͅḀ̗̞", "🏳\u200d🌈", "\u202etest\u202c", "\ufeff", "\ufffe", "\t\x0b\x0c\x85"]
-        texts += ["\x01\x7f", "%s%n", "{0}", "__proto__", "id", "_id", "$HOME", "a.b", "a\x00b", "...", "price$"]
+        texts += ["\x01\x7f", "%s%n", "{0}", "__proto__", "id", "_id", "$HOME", "a.b", "a\x00b", "...", "price$", "$cairn."]
         for text in texts:
             value = created({"note": text, "n": word("v")}, {"note": text})
             self.assertEqual(HERE.transactions.send_commit(value), value, repr(text))
             self.assertEqual(HERE.transactions.retrieve(value["id"]), value, repr(text))
             key = created({text: "note", "n": word("k")}, {text: "note"})
-            if "." in text or "\x00" in text or text.startswith("$"):
+            if text.startswith("$cairn"):
                 with self.assertRaises(BadRequest) as refused:
                     HERE.transactions.send_commit(key)
                 message = refused.exception.info["message"]

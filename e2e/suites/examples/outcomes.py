@@ -1,11 +1,12 @@
 """Runs the examples of diamonds and energy, and checks what they leave in the ledger.
 
-Usage: outcomes.py DIRECTORY GENESIS
+Usage: GATEWAY=ADDRESS outcomes.py DIRECTORY GENESIS
 """
 
 import contextlib
 import csv
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -127,6 +128,30 @@ def energy() -> None:
     )
 
 
+def answers(script: str) -> list[Any]:
+    """What a gateway has answered to a script."""
+    assert os.environ["GATEWAY"]
+    lines = run(f"{EXAMPLES}/{script}").splitlines()
+    return [json.loads(line) for line in lines if line.startswith("{")]
+
+
+def recall() -> None:
+    *_, made, freeze, stone, sale = answers("diamonds/recall.sh")
+    holders = {
+        row["data"]["serial"]: [holder["accounts"] for holder in row["holders"]]
+        for row in made["items"]
+    }
+    equal(holders, {"R-7a": [], "P-7a": [["jeweller"]], "P-7b": [["collector"]]})
+    equal(len(freeze["frozen_descendants"]), 3)
+    equal((stone["status"], sale["code"]), ("frozen", "FROZEN"))
+
+
+def admission() -> None:
+    found = answers("energy/admission.sh")
+    equal([row["code"] for row in found if "code" in row], ["CLASS_RECEIVER"] * 2)
+    equal(found[-1]["items"][0]["amount"], "2.500")
+
+
 def new_directory(name: str) -> Path:
     directory = Path(sys.argv[1], name)
     directory.mkdir()
@@ -137,3 +162,5 @@ with contextlib.chdir(new_directory("diamonds")):
     diamonds(sys.argv[2])
 with contextlib.chdir(new_directory("energy")):
     energy()
+recall()
+admission()

@@ -13,7 +13,13 @@ port=${BASE_PORT:-28984}
 start_federation "$port"
 PATH="$(dirname "$cairn"):$PATH"
 export CAIRN_URL="http://127.0.0.1:$port" PYTHONDONTWRITEBYTECODE=1
-python3 ../../e2e/suites/examples/outcomes.py "$data" "$data/federation/genesis.json"
+(
+  export GATEWAY=127.0.0.1:$((port + 45))
+  cairn gateway init --dir "$data/gateway" >/dev/null
+  cairn gateway --config "$data/gateway/gateway.toml" --listen "$GATEWAY" 2>"$data/gateway.log" &
+  trap 'kill $!' EXIT
+  python3 ../../e2e/suites/examples/outcomes.py "$data" "$data/federation/genesis.json"
+)
 
 pinned=$(sha256sum requirements.txt | cut -c1-16)
 venv=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tools/examples-$pinned

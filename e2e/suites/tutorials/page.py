@@ -30,22 +30,22 @@ class Command:
 
 @dataclass
 class Listing:
-    """A `python` block whose first line is `# FILE` or `# FILE, continued`. It is appended to that file."""
+    """A block whose first line is `# FILE` or `# FILE, continued`. It is appended to that file."""
 
     file: str
     text: str
 
 
 def read_steps(page: str) -> list[Command | Listing]:
-    """Returns what the reader does, in order. Blocks in other languages are not steps."""
+    """Returns what the reader does, in order. A block without a file or commands is no step."""
     steps: list[Command | Listing] = []
     for language, block in re.findall(
         r"^```(\w*)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL
     ):
-        if language == "python":
-            name = re.match(r"# (\S+\.py)(, continued)?\n", block)
-            if not name:
-                raise ValueError(f"this block does not name its file:\n{block}")
+        name = re.match(r"# (\S+\.\w+)(, continued)?\n", block)
+        if language == "python" and not name:
+            raise ValueError(f"this block does not name its file:\n{block}")
+        if name:
             steps.append(Listing(name[1], block))
         elif language == "console":
             for transcript in re.split(

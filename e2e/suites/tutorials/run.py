@@ -23,7 +23,13 @@ from page import Command, Ids, Listing, compare, read_steps, with_real_ids
 from terminal import Job, Terminal
 
 ROOT = Path(__file__).resolve().parents[3]
-TUTORIALS = ["first-steps", "first-application", "loyalty-points", "federation"]
+TUTORIALS = [
+    "first-steps",
+    "first-application",
+    "loyalty-points",
+    "audit-trail",
+    "federation",
+]
 # Commands that only look, which a reader repeats until they show what the page does.
 REPEATABLE = (
     "cairn status",
@@ -32,7 +38,7 @@ REPEATABLE = (
     "cairn federation members",
 )
 # Commands that the reader leaves running in another terminal.
-SERVERS = ("cairn dev --",)
+SERVERS = ("cairn dev --", "/usr/sbin/syslog-ng ")
 # How long one step may take on a busy machine.
 PATIENCE_S = 180
 

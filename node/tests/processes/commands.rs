@@ -101,6 +101,20 @@ impl Shell {
     }
 }
 
+/// A running `cairn dev` in the folder `d`, with one validator for each shard. They end with it.
+pub(crate) struct Dev(pub(crate) KillOnDrop);
+
+impl Dev {
+    pub(crate) fn start(shell: &Shell, port: u16, flags: &str) -> Self {
+        let line = format!("dev {flags} --validators 1 --data d --base-port {port}");
+        let mut command = shell.command(&Vec::from_iter(line.split(' ')));
+        let mut process = KillOnDrop(command.stdout(Stdio::piped()).spawn().unwrap());
+        let mut lines = BufReader::new(process.0.stdout.as_mut().unwrap()).lines();
+        assert!(lines.any(|line| line.unwrap() == "ready"));
+        Self(process)
+    }
+}
+
 pub(crate) fn text<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_else(|| panic!("no {name} in {value}"))
 }

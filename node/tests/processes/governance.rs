@@ -258,7 +258,7 @@ fn a_federation_of_one_or_two_admits_another_member() {
             let said = shell.fails(1, &line);
             assert!(said.contains("no election can change it in protocol 2: upgrade"), "{said}");
             (0..founders).for_each(|at| drop(by(&shell, at, &["upgrade"])));
-            until("it is upgraded", || nodes[0].status().filter(|it| it["protocol"] == 5));
+            until("it is upgraded", || nodes[0].status().filter(|it| it["protocol"] == 6));
         }
         let election = by(&shell, 0, &add);
         for at in 1..founders {
@@ -276,7 +276,7 @@ fn a_file_of_founders_keeps_the_protocol_with_which_it_was_begun() {
     run_in_simulator!();
     let scratch = Scratch::new("founders-protocol");
     let shell = Shell::offline(&scratch.0);
-    for (name, flag, protocol) in [("new", &[][..], 5), ("old", &["--protocol", "2"], 2)] {
+    for (name, flag, protocol) in [("new", &[][..], 6), ("old", &["--protocol", "2"], 2)] {
         let file = format!("{name}.federation");
         let home = format!("{name}-bob");
         let init = ["init", name, "--members", "2", "--as", "alice", "--address", "a.example"];

@@ -55,6 +55,7 @@ mod old_machines;
 mod orders;
 mod outbox;
 mod partial_copies;
+mod parts;
 mod payments;
 mod policies;
 mod protocol_5;

@@ -4,9 +4,7 @@
 
 use std::{
     fs,
-    io::{BufRead, BufReader},
     path::{Path, PathBuf},
-    process::{Child, Stdio},
 };
 
 use cairn_ledger::{ids::TransactionId, link::voucher_id};
@@ -14,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{
     client::Client,
-    commands::{Shell, text},
+    commands::{Dev, Shell, text},
     federation::{Federation, Node, Scratch, free_ports, unpack, until},
     terms,
 };
@@ -121,7 +119,7 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
         backup_continues(&shell, federation.nodes[0].admin);
         committed.extend(upgrade(&federation, &shell, 3));
         let scenario = terms::set_up(&federation, "d/members/{}.key");
-        committed.extend(upgrade(&federation, &shell, 5));
+        committed.extend(upgrade(&federation, &shell, 6));
         fs::write(shell.home.join("digest"), shell.says(&["digest"])).unwrap();
         shell.says(&["verify", "receipt", "receipt-0.json", "--digest", "digest"]);
         federation.nodes[3].kill();
@@ -187,7 +185,7 @@ fn protocol_3_upgrades_with_a_pruned_validator_and_its_odd_transactions_can_then
     assert!(!run(0).status.success(), "released programs could not read their erased forms");
     assert!(pruned.fails(1, &["digest"]).contains("protocol 4"));
 
-    upgrade(&federation, &whole, 5);
+    upgrade(&federation, &whole, 6);
     let digest = pruned.says(&["digest", "--trust", "trust.json"]);
     for member in 0..3 {
         let output = run(member);
@@ -255,7 +253,7 @@ fn protocol_4_upgrades_and_its_records_then_take_a_new_column() {
     let node = &federation.nodes[0];
     let shell = Shell::at(&federation.scratch.0, node.api);
     let expected = expected_in(&shell.home);
-    let committed = upgrade(&federation, &shell, 5);
+    let committed = upgrade(&federation, &shell, 6);
     for id in ids(&expected["committed"]).iter().chain(&committed) {
         until(&format!("it has {id}"), || node.has(id).then_some(()));
     }
@@ -309,7 +307,7 @@ fn wages_stay_paid(shell: &Shell) {
 
 /// `e2e/suites/gateway/test_keys.py` repeats the requests to its gateway.
 #[test]
-fn protocol_5_opens_whole_and_gives_its_answers() {
+fn protocol_5_opens_whole_gives_its_answers_and_upgrades() {
     let mut federation = Federation::stored("released-5", &archive("23286790"));
     federation.start_all();
     federation.nodes.iter().for_each(|node| votes_in(5, node));
@@ -328,28 +326,13 @@ fn protocol_5_opens_whole_and_gives_its_answers() {
     shell.says(&words("verify receipt receipt-6.json --digest digest.txt --trust genesis.json"));
     shell.says(&words("verify digest digest-early.txt --trust genesis.json"));
     wages_stay_paid(&shell);
+    let dotted = words(r#"asset create --data {"log.level":"info"} --key keys/bank.key"#);
+    assert!(shell.fails(1, &dotted).contains("log.level"));
+    upgrade(&federation, &shell, 6);
+    shell.says(&dotted);
+    wages_stay_paid(&shell);
     federation.each_commits();
     federation.nothing_alarming();
-}
-
-/// A running `cairn dev`. Its validators end with it.
-struct Dev(Child);
-
-impl Dev {
-    fn start(shell: &Shell, shards: u16, port: u16) -> Self {
-        let line = format!("dev --shards {shards} --validators 1 --data d --base-port {port}");
-        let mut dev = Self(shell.command(&words(&line)).stdout(Stdio::piped()).spawn().unwrap());
-        let mut lines = BufReader::new(dev.0.stdout.as_mut().unwrap()).lines();
-        assert!(lines.any(|line| line.unwrap() == "ready"));
-        dev
-    }
-}
-
-impl Drop for Dev {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 #[test]
@@ -360,7 +343,7 @@ fn linked_shards_end_their_open_moves_and_upgrade() {
     let first = free_ports::<204>()[0];
     let second = first + 100;
     let shells = [first, second].map(|port| Shell::at(&scratch.0, port));
-    let mut dev = Dev::start(&shells[0], 2, first);
+    let mut dev = Dev::start(&shells[0], first, "--shards 2");
 
     let read = |port: u16, path: &str| Client::new().json(port, &format!("/api/v2/{path}"));
     for (at, (port, home)) in [(first, "d"), (second, "d/shard-1")].into_iter().enumerate() {
@@ -370,7 +353,7 @@ fn linked_shards_end_their_open_moves_and_upgrade() {
         assert_eq!(read(port, "status").unwrap()["protocol"], 3);
         let approve = format!("federation upgrade --key {home}/members/validator-0.key");
         shells[at].says(&words(&approve));
-        until("it is upgraded", || read(port, "status").filter(|it| it["protocol"] == 5));
+        until("it is upgraded", || read(port, "status").filter(|it| it["protocol"] == 6));
     }
     let asset = text(&expected, "asset");
     let home = read(first, "status").unwrap()["chain_id"].as_str().unwrap().parse().unwrap();
@@ -387,12 +370,12 @@ fn linked_shards_end_their_open_moves_and_upgrade() {
     shells[0].says(&words(&line));
     until("a new move arrives", || circulating(second, &voucher).filter(|it| *it == away + 5));
     shells[0].says(&words("dev stop --data d"));
-    dev.0.wait().unwrap();
+    dev.0.0.wait().unwrap();
 
-    let _grown = Dev::start(&shells[0], 3, first);
+    let _grown = Dev::start(&shells[0], first, "--shards 3");
     assert_eq!(
         read(first + 200, "status").unwrap()["protocol"],
-        5,
+        6,
         "a new shard is like the first"
     );
     shells[0].says(&words("dev stop --data d"));
