@@ -19,7 +19,7 @@ endif
 
 include .ci/tools.mk .ci/tests.mk .ci/generated.mk packages/release.mk
 
-.PHONY: help demo sample test test-all suites check fix docs cluster cluster-down e2e bench release
+.PHONY: help demo sample test test-changed test-all suites check fix docs cluster cluster-down e2e bench release
 
 help:
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' Makefile
@@ -32,7 +32,11 @@ sample: program ## Runs a ledger with sample data and the explorer, until Ctrl-C
 
 test: $(if $(CRATE),test-crate,test-quick) ## Runs unit tests, the simulation and real processes; CRATE=api [FILTER=] tests one crate
 
-test-all: ## Runs that and the suites: lints, outages, TiKV, Kubernetes' API, clients, drivers
+test-changed: test-quick ## Runs that, and the suites that the difference from main can affect; BASE= names another branch
+	@.ci/suites.py changed $(or $(BASE),main)
+	@echo "make test-changed: all passed"
+
+test-all: ## Runs `make test` and all suites: lints, outages, TiKV, Kubernetes' API, clients, drivers
 	@$(MAKE) --no-print-directory needs test test-rest
 	@echo "make test-all: all passed"
 

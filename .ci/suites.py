@@ -4,6 +4,8 @@
 suites.py list            names the suites
 suites.py run NAME        runs one
 suites.py all [NAME...]   runs these, or all that belong to `make test-all`
+suites.py changed BASE    runs those that the difference from the branch BASE can affect
+suites.py affected BASE   names them, one in a line
 suites.py ci SECONDS      runs the scenario on TiKV, and then the suites that are nearest to the latest commits, while
                           there is time; SECONDS is the time that the run has taken so far
 """
@@ -20,6 +22,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryFile
 
+sys.dont_write_bytecode = True
+
+from changes import Row, Workspace, files_changed_since, output_of
+
 # No suite starts after this minute, nor one that is expected to end after the second.
 LAST_START, LAST_END = 45, 53
 OVERTIME_MINUTES = 25
@@ -35,6 +41,8 @@ LONG_SCENARIOS = {
     "rollback": 45,
     "successors": 20,
 }
+
+OF_SCENARIOS = {"paths": ["charts", "e2e/kubernetes", "e2e/scenarios", "operator/src"]}
 
 TABLE = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
 
@@ -57,20 +65,6 @@ class Suite:
         return not (self.alone or other.alone or self.target == other.target)
 
 
-def output_of(*command: str) -> str:
-    return subprocess.check_output(command, text=True)
-
-
-def nearness(paths: Sequence[str], commits: Commits) -> float:
-    """Counts the commits that change one of the paths. Each counts a little less than the next newer one."""
-    prefixes = tuple(paths)
-    return sum(
-        0.95**age
-        for age, files in enumerate(commits)
-        if any(file.startswith(prefixes) for file in files)
-    )
-
-
 def suite_named(name: str, variables: tuple[str, ...] = ()) -> Suite:
     row = TABLE[name]
     return Suite(f"test-{name}", variables, row["minutes"], row.get("alone", False))
@@ -84,13 +78,21 @@ def plan(names: Sequence[str], commits: Commits, seed: str) -> list[Suite]:
     """Orders the suites and the named scenarios. The seed decides among equals, so that they take turns."""
     turns = random.Random(seed)
     ranked: list[tuple[float, Suite]] = []
+    workspace = Workspace()
+
+    def nearness(row: Row) -> float:
+        """Adds up how near each commit is. Each counts a little less than the next newer one."""
+        return sum(
+            0.95**age * workspace.weight(row, files)
+            for age, files in enumerate(commits)
+        )
 
     def add(near: float, parts: Sequence[Suite]) -> None:
         # A further part of a suite is worth less than the first part of another.
         ranked.extend(((near + 0.1) / (1 + at), it) for at, it in enumerate(parts))
 
     for name, row in TABLE.items():
-        if "paths" not in row:
+        if "paths" not in row or row.get("in_every_ci"):
             continue
         count = row.get("parts", 1)
         shares = [
@@ -98,10 +100,12 @@ def plan(names: Sequence[str], commits: Commits, seed: str) -> list[Suite]:
         ]
         turns.shuffle(shares)
         parts = [suite_named(name, it) for it in shares]
-        add(nearness(row["paths"], commits), parts)
+        add(nearness(row), parts)
 
     def of_scenario(name: str) -> float:
-        return nearness([f"e2e/scenarios/catalogue/{name.replace('-', '_')}"], commits)
+        return nearness(
+            {"paths": [f"e2e/scenarios/catalogue/{name.replace('-', '_')}"]}
+        )
 
     short = [name for name in names if name not in ["tikv", *LONG_SCENARIOS]]
     turns.shuffle(short)
@@ -109,11 +113,10 @@ def plan(names: Sequence[str], commits: Commits, seed: str) -> list[Suite]:
     starts = range(0, len(short), SCENARIOS_AT_ONCE)
     groups = [scenarios(short[at : at + SCENARIOS_AT_ONCE], 15) for at in starts]
     # The scenario on TiKV has covered much of the same code.
-    paths = ["charts", "e2e/kubernetes", "e2e/scenarios", "operator/src"]
-    add(nearness(paths, commits) / 4, groups)
+    add(nearness(OF_SCENARIOS) / 4, groups)
     for name, minutes in LONG_SCENARIOS.items():
         near = of_scenario(name) + nearness(
-            ["node/rules/ledger/src/protocol.rs"], commits
+            {"paths": ["node/rules/ledger/src/protocol.rs"]}
         )
         add(near, [scenarios([name], minutes)])
 
@@ -212,6 +215,31 @@ def run_all(names: Sequence[str]) -> int:
     return run_many(suites, lambda: 0, has_timeout=False)
 
 
+def affected(files: Sequence[str]) -> list[str]:
+    """The suites of `make test-all` that a change of these files can affect, the nearest first."""
+    workspace = Workspace()
+    weights = {name: workspace.weight(row, files) for name, row in TABLE.items()}
+    chosen = [name for name in TABLE if weights[name] and is_in_all(name)]
+    return sorted(chosen, key=lambda name: -weights[name])
+
+
+def run_changed(base: str) -> int:
+    files = files_changed_since(base)
+    names = affected(files)
+    print(f"{len(files)} files differ from {base}, and can affect {len(names)} suites")
+    for name in names:
+        print(f"  make test-{name:20} about {TABLE[name]['minutes']} min")
+    if Workspace().weight(OF_SCENARIOS, files):
+        print("Run `make e2e` too, which needs root.")
+    return run_many([*map(suite_named, names)], lambda: 0, has_timeout=False)
+
+
+def print_affected(base: str) -> int:
+    for name in affected(files_changed_since(base)):
+        print(name)
+    return 0
+
+
 def run_one(name: str) -> int:
     if name not in TABLE:
         sys.exit(f"there is no suite {name}: `make suites` lists them")
@@ -236,6 +264,10 @@ def main() -> int:
             return run_one(name)
         case ["all", *names]:
             return run_all(names)
+        case ["changed", base]:
+            return run_changed(base)
+        case ["affected", base]:
+            return print_affected(base)
         case ["ci", seconds]:
             return run_nearest(int(seconds))
         case _:

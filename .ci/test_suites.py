@@ -5,7 +5,8 @@ import tomllib
 import unittest
 from pathlib import Path
 
-from suites import TABLE, Suite, plan, schedule
+from changes import Workspace
+from suites import TABLE, Suite, affected, plan, schedule
 
 ROOT = Path(__file__).resolve().parents[1]
 
@@ -21,6 +22,32 @@ class Suites(unittest.TestCase):
         names = ["install", "previous-release", "release", "tikv"]
         suites = [str(it) for it in plan(names, [], "") if it.target == "e2e"]
         self.assertLessEqual({f"e2e SCENARIO={it}" for it in names}, set(suites))
+
+    def test_a_suite_reaches_each_crate_and_each_path_exists(self):
+        workspace = Workspace()
+        named = [name for row in TABLE.values() for name in row.get("crates", ())]
+        # `features` has no code.
+        reached = {"features", *workspace.distances(named)}
+        self.assertEqual(workspace.crates.keys() - reached, set())
+        files = subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True)
+        paths = {path for row in TABLE.values() for path in row.get("paths", ())}
+        self.assertEqual(
+            {path for path in paths if f"\n{path}" not in f"\n{files}"}, set()
+        )
+
+    def test_a_change_affects_the_suites_of_its_crate_and_of_those_above(self):
+        for file, chosen, spared in (
+            ("node/interfaces/sink/src/lib.rs", "sinks outages", "gateway kubernetes"),
+            ("node/services/search/src/lib.rs", "openapi explorer", "sim tikv"),
+            ("node/rules/ledger/src/lib.rs", "sim spec outages sinks", "docs"),
+            ("node/tests/sim/main.rs", "sim planted", "outages everyday"),
+            ("e2e/suites/sinks/run.sh", "sinks lints", "tools"),
+            ("Cargo.lock", "licences gateway kubernetes", "docs"),
+        ):
+            names = set(affected([file]))
+            self.assertLessEqual(set(chosen.split()), names, file)
+            self.assertEqual(set(spared.split()) & names, set(), file)
+        self.assertEqual(affected([]), [])
 
     def test_an_unknown_suite_is_an_error(self):
         made = subprocess.run(

@@ -28,11 +28,11 @@ export LONG_TESTS := \
 # `make test` adds one test of each kind from the program `processes`.
 export QUICK_PROCESSES := access::only_clients backups::a_backup_grows bigchaindb::a_network_moves \
   commands::assets_are_created crashes::three_of elections::a_change_that_others everyday::several_people \
-  machines::members_found payments::a_payment_with_a_key released::protocol_4_upgrades restores::a_restore_lists \
+  machines::members_found parts:: payments::a_payment_with_a_key released::protocol_4_upgrades restores::a_restore_lists \
   tables::an_import_shows
 # The suite `everyday` runs the rest of these, and the suite `outages` all others.
 export EVERYDAY_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
-  everyday:: joining:: machines::members_found members:: old_machines::an_old_quorum payments::a_ released:: \
+  everyday:: joining:: machines::members_found members:: old_machines::an_old_quorum parts:: payments::a_ released:: \
   restores:: tables::
 
 # With this as the path of the servers, a test that starts them and is not listed fails on every machine.

@@ -40,3 +40,45 @@ jobs:
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
       - run: make test-workflows
       - run: .ci/no-skips make check
+
+  choose:
+    if: github.event_name == 'pull_request'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    outputs:
+      suites: ${{ steps.affected.outputs.suites }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - id: affected
+        shell: bash
+        run: |
+          suites=$(.ci/suites.py affected "origin/$GITHUB_BASE_REF" | jq -Rnc '[inputs] - ["lints"]')
+          echo "suites=$suites" | tee -a "$GITHUB_OUTPUT"
+
+  # The suites of `make test-changed`, one in each job, in the container of the nightly run.
+  suite:
+    needs: choose
+    if: needs.choose.outputs.suites != '[]'
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON(needs.choose.outputs.suites) }}
+    runs-on: ubuntu-24.04
+    container:
+      image: rust:1.95-bookworm
+      options: --init --privileged --shm-size 8g
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/tools
+      - run: make needs INSTALL=1
+      - run: .ci/no-skips make "test-$SUITE"
+        env:
+          SUITE: ${{ matrix.suite }}
