@@ -24,8 +24,9 @@ start_with_release() { # COMMIT
   git -C "$root" archive "$1" clients docs node ':!node/tests' | tar -x -C "$ROOT"
 }
 
+# The sections from "Registers" on are programs of their own.
 code_of() { # LANGUAGE PAGE...
-  awk -v language="$1" '/^```/ { inside = index($0, language) == 4; next } inside' "${@:2}"
+  awk -v language="$1" '/^## Registers$/ { exit } /^```/ { inside = index($0, language) == 4; next } inside' "${@:2}"
 }
 
 test_python() (

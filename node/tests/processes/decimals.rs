@@ -94,7 +94,8 @@ fn a_freeze_is_said_first_and_nobody_imitates_it(it: &Register) {
     it.run(r#"attest asset kwh --data {"reason":"imitation"} --key b"#);
     it.run("authority freeze --asset kwh --reason audit --key c");
     it.says(0, "attest list", &[r#"in force b {"reason":"imitation"}"#, r#"freeze by the authority of class kwh c {"reason":"audit"}"#]);
-    assert!(it.shell.says(&words("asset show kwh")).starts_with("FROZEN"));
+    let shown = it.shell.says(&words("asset show kwh"));
+    assert_eq!(Vec::from_iter(shown.split_whitespace().take(3)), ["status", "frozen", "FROZEN"]);
     it.says(1, "swap accept offer.json --key b --yes", &[r#"with the reason "audit""#, "expires at 3000-01-01", "you give 2.250 of"]);
     it.run("authority unfreeze --asset kwh --reason passed --key c");
     it.says(1, "swap accept offer.json --key b --give kwh:2250 --get stone/2", &["differs from --give"]);

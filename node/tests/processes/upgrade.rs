@@ -70,16 +70,16 @@ fn admin(federation: &Federation) -> String {
 
 #[test]
 fn a_program_stops_before_a_protocol_that_it_does_not_support() {
-    let mut federation = Federation::found_of(5, "too-new", 1, 1, &super::backend());
+    let mut federation = Federation::found_of(6, "too-new", 1, 1, &super::backend());
     federation.start_all();
     let node = &mut federation.nodes[0];
     node.commits();
     let member = keys::read(&node.directory.join("member.key")).unwrap();
-    let consents = vec![Consent::new(federation.genesis.chain(), 6, true, &member)];
-    let upgrade = Upgrade { protocol: 6, consents }.transaction(Height(0), &member);
+    let consents = vec![Consent::new(federation.genesis.chain(), 7, true, &member)];
+    let upgrade = Upgrade { protocol: 7, consents }.transaction(Height(0), &member);
     Client::new().commit(node.api, &upgrade);
     assert_eq!(node.ended().code(), Some(16));
     let ended = node.fails();
     assert_eq!(ended.code, Some(16));
-    assert!(ended.said.contains("protocol 6 from block 3 on"), "{}", ended.said);
+    assert!(ended.said.contains("protocol 7 from block 3 on"), "{}", ended.said);
 }
