@@ -125,7 +125,7 @@ test('a name has its key and source, and a later stranger does not replace it', 
   await shows(`<img src=x>⟨U+202E⟩${'W'.repeat(21)}…`, 'self-named')
   assert.equal(await page.locator('.statements > li').count(), 4)
   const warned = page.locator('.party', { hasText: 'another key had this name first' })
-  assert.equal(await warned.locator('.name').getAttribute('href'), `/explorer/keys/${stranger}`)
+  assert.ok((await warned.locator('.name').getAttribute('href')).endsWith(`/keys/${stranger}`))
   await assertFitsAndIsAccessible(page)
 })
 

@@ -91,7 +91,7 @@ class Api(unittest.TestCase):
         self.assertEqual(self.api.balances(asset, "bank", "ann"), ["10.50", "0.07"])
         self.assertEqual(
             self.api.get(f"assets/{asset}"),
-            {"asset_id": asset, "class": "euro", "decimals": 2, "data": {"name": "Points"}},
+            {"asset_id": asset, "class": "euro", "decimals": 2, "status": "in_force", "data": {"name": "Points"}},
         )
         self.assertEqual(
             self.api.ask("POST", "transfers", payment(asset, "ann", "bob", "0.005")).problem,

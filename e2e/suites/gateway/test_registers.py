@@ -256,10 +256,10 @@ class Pruned(Base):
         self.assertEqual(self.put(car, '"1"', {"vin": "W1", "km": 1}).status, 200)
         self.prune()
 
-        self.assertEqual(
-            self.api.get(f"assets/{euros}"), {"asset_id": euros, "class": "eur", "decimals": 2, "pruned": True}
-        )
-        self.assertEqual(self.api.get(f"assets/{plain}"), {"asset_id": plain, "decimals": 0, "pruned": True})
+        for asset, rules in ((euros, {"class": "eur", "decimals": 2}), (plain, {"decimals": 0})):
+            shown = self.api.get(f"assets/{asset}")
+            del shown["status"]
+            self.assertEqual(shown, {"asset_id": asset, "pruned": True} | rules)
         self.assertEqual(self.api.ask("GET", f"assets/{'0' * 64}").status, 404)
         self.assertEqual(self.api.get("classes/eur")["decimals"], 2)
         for path in (f"records/{car}", f"records/{car}/revisions"):
