@@ -258,8 +258,7 @@ class Pruned(Base):
 
         for asset, rules in ((euros, {"class": "eur", "decimals": 2}), (plain, {"decimals": 0})):
             shown = self.api.get(f"assets/{asset}")
-            del shown["status"]
-            self.assertEqual(shown, {"asset_id": asset, "pruned": True} | rules)
+            self.assertEqual(shown, {"asset_id": asset, "status": "unchecked", "pruned": True} | rules)
         self.assertEqual(self.api.ask("GET", f"assets/{'0' * 64}").status, 404)
         self.assertEqual(self.api.get("classes/eur")["decimals"], 2)
         for path in (f"records/{car}", f"records/{car}/revisions"):

@@ -68,6 +68,11 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
 
 /// A shard that has only vouchers of an asset does not know what it was made from.
 fn status_of(call: &Call<'_>, entry: &BalanceEntry) -> Result<Option<AssetStatus>, Rejection> {
+    if entry.status.is_none() {
+        // A balance from the state, or from an earlier release, has only these two.
+        let expired = has_passed(entry.expires_ms).then_some(AssetStatus::Expired);
+        return Ok(entry.frozen_by.map(|_| AssetStatus::Frozen).or(expired));
+    }
     let is_present = !call.parameters.has("until");
     if call.ledger.all().len() == 1 || !is_present || entry.status != Some(AssetStatus::InForce) {
         return Ok(entry.status);
