@@ -152,6 +152,8 @@ impl Client {
         state.revision = standing.revision_id.map(|_| standing.revision);
         state.revision_id = standing.revision_id;
         state.withdrawn_by = shown.and_then(Shown::withdrawal);
+        // Only the CREATE names the parents.
+        state.parents_unchecked = shown.is_none() && self.has_registers()?;
         if standing.revision > 0 && shown.is_some() {
             state.written_by = self.record(asset)?.signers;
         }

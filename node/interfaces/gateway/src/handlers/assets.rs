@@ -28,9 +28,7 @@ pub(crate) fn asset(call: &Call<'_>) -> Answer {
         }
         origin => (origin?, true),
     };
-    let mut state = home.asset_state(&id)?;
-    // Only the pruned CREATE names the parents.
-    state.parents_unchecked |= origin.is_from_state;
+    let state = home.asset_state(&id)?;
     let has_rules = has_shares && origin.class.is_some();
     let custodian = if has_rules { home.standing(&id)?.custodian } else { None };
     let decimals = if has_shares { call.scale(&id)?.0 } else { 0 };
