@@ -143,7 +143,7 @@ print(validators[0] if sys.argv[1] == "cairn" else container["image"])' "$image"
       [ $? = 75 ] || exit 1
     fi
     if is_chosen previous-release; then
-      prepare_commit PREVIOUS "${PREVIOUS:-cb39863f}" "${PREVIOUS_PROGRAMS:-}" || [ $? = 75 ] || exit 1
+      prepare_commit PREVIOUS "${PREVIOUS:-23286790}" "${PREVIOUS_PROGRAMS:-}" || [ $? = 75 ] || exit 1
     fi
     # Its charts ran TiKV and the gateway themselves.
     if is_chosen rollback; then prepare_commit EARLIER 23286790 || [ $? = 75 ] || exit 1; fi

@@ -11,8 +11,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -33,8 +33,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 ---
 # Source: cairn-operator/templates/rbac.yaml
 # To check whether the installed CRD is older than the operator.
@@ -48,8 +48,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -67,8 +67,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -166,8 +166,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -189,8 +189,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
@@ -211,8 +211,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -229,8 +229,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-crd}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -245,8 +245,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -263,8 +263,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -286,8 +286,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator-lease}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -304,8 +304,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: cairn-operator
@@ -326,8 +326,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -349,8 +349,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -369,8 +369,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: cairn-operator-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: cairn-operator-0.4.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -385,12 +385,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/cairndb/cairn-operator:0.3.0
+          image: ghcr.io/cairndb/cairn-operator:0.4.0
           imagePullPolicy: IfNotPresent
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=ghcr.io/cairndb/cairn:0.3.0
+            - --default-image=ghcr.io/cairndb/cairn:0.4.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=demo-cairn-operator
@@ -405,7 +405,7 @@ spec:
             - name: CAIRN_SECRETS_ROLE
               value: demo-cairn-operator-charts-secrets
             - name: CAIRN_OWN_IMAGE
-              value: ghcr.io/cairndb/cairn-operator:0.3.0
+              value: ghcr.io/cairndb/cairn-operator:0.4.0
           ports:
             - {name: admin, containerPort: 8080}
           # Independent of the API server, because a restart would not repair it.
@@ -452,8 +452,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   # Warnings are optional, so requests succeed if the policy cannot be evaluated.
   failurePolicy: Ignore
@@ -522,8 +522,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   # A rendered manifest of cairn-cluster, or a rollback, does not know what kubectl has changed since. The chart notes
   # its values in an annotation, as lines LIST[NAME].FIELD=JSON.
@@ -581,8 +581,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   # `kubectl apply` replaces a list as a whole, so a manifest would undo what others have changed since. kubectl keeps
   # the last manifest in an annotation, as JSON without spaces. A change that this one asks for differs from that one.
@@ -647,8 +647,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -691,8 +691,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -723,8 +723,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -758,8 +758,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -789,8 +789,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-advice
   validationActions: [Warn]
@@ -806,8 +806,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-members
   validationActions: [Deny]
@@ -823,8 +823,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-applied
   validationActions: [Deny]
@@ -840,8 +840,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-rules
   validationActions: [Deny]
@@ -857,8 +857,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-retention
   validationActions: [Deny]
@@ -874,8 +874,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-secrets
   validationActions: [Deny]
@@ -891,8 +891,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-bindings
   validationActions: [Deny]

@@ -11,8 +11,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -33,8 +33,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 ---
 # Source: cairn-operator/templates/rbac.yaml
 # To check whether the installed CRD is older than the operator.
@@ -48,8 +48,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -67,8 +67,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -166,8 +166,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -189,8 +189,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
@@ -211,8 +211,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -229,8 +229,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-crd}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -245,8 +245,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -263,8 +263,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -286,8 +286,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator-lease}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -304,8 +304,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: cairn-operator
@@ -326,8 +326,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -349,8 +349,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -369,8 +369,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: cairn-operator-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: cairn-operator-0.4.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -391,7 +391,7 @@ spec:
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=ghcr.io/cairndb/cairn:0.3.0
+            - --default-image=ghcr.io/cairndb/cairn:0.4.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=demo-cairn-operator
@@ -454,8 +454,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     release: prometheus
 spec:
   # Alerts and recording rules of Cairn. Generated from dashboards/src/rules. docs/reference/alerts.md describes them.
@@ -630,8 +630,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     release: prometheus
 spec:
   selector:

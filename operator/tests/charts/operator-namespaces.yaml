@@ -11,8 +11,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 ---
 # Source: cairn-operator/templates/rbac.yaml
 # To check whether the installed CRD is older than the operator.
@@ -26,8 +26,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -47,8 +47,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [ledgerbackups]
@@ -70,8 +70,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -93,8 +93,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
@@ -115,8 +115,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -133,8 +133,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-crd}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -151,8 +151,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -174,8 +174,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -273,8 +273,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -372,8 +372,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator-lease}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -389,8 +389,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-finalizers}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -406,8 +406,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -423,8 +423,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-finalizers}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -440,8 +440,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -458,8 +458,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   selector:
     app.kubernetes.io/name: cairn-operator
@@ -480,8 +480,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -503,8 +503,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -523,8 +523,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: cairn-operator-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: cairn-operator-0.4.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -539,12 +539,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/cairndb/cairn-operator:0.3.0
+          image: ghcr.io/cairndb/cairn-operator:0.4.0
           imagePullPolicy: IfNotPresent
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=ghcr.io/cairndb/cairn:0.3.0
+            - --default-image=ghcr.io/cairndb/cairn:0.4.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=demo-cairn-operator
@@ -561,7 +561,7 @@ spec:
             - name: CAIRN_SECRETS_ROLE
               value: demo-cairn-operator-charts-secrets
             - name: CAIRN_OWN_IMAGE
-              value: ghcr.io/cairndb/cairn-operator:0.3.0
+              value: ghcr.io/cairndb/cairn-operator:0.4.0
           ports:
             - {name: admin, containerPort: 8080}
           # Independent of the API server, because a restart would not repair it.
@@ -608,8 +608,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   # Warnings are optional, so requests succeed if the policy cannot be evaluated.
   failurePolicy: Ignore
@@ -680,8 +680,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   # A rendered manifest of cairn-cluster, or a rollback, does not know what kubectl has changed since. The chart notes
   # its values in an annotation, as lines LIST[NAME].FIELD=JSON.
@@ -741,8 +741,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   # `kubectl apply` replaces a list as a whole, so a manifest would undo what others have changed since. kubectl keeps
   # the last manifest in an annotation, as JSON without spaces. A change that this one asks for differs from that one.
@@ -809,8 +809,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -855,8 +855,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -889,8 +889,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -926,8 +926,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -957,8 +957,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-advice
   validationActions: [Warn]
@@ -974,8 +974,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-members
   validationActions: [Deny]
@@ -991,8 +991,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-applied
   validationActions: [Deny]
@@ -1008,8 +1008,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-rules
   validationActions: [Deny]
@@ -1025,8 +1025,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-retention
   validationActions: [Deny]
@@ -1042,8 +1042,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-secrets
   validationActions: [Deny]
@@ -1059,8 +1059,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-bindings
   validationActions: [Deny]

@@ -13,8 +13,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 spec:
   maxUnavailable: 1
@@ -38,8 +38,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 rules:
   - apiGroups: [apiextensions.k8s.io]
@@ -60,8 +60,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 rules:
   - apiGroups: [cairndb.io]
@@ -162,8 +162,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
@@ -188,8 +188,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -213,8 +213,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 rules:
   - apiGroups: [""]
@@ -234,8 +234,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ledgers-charts-crd}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -253,8 +253,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ledgers-charts}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -274,8 +274,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -300,8 +300,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ledgers-lease}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -321,8 +321,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 spec:
   ipFamilyPolicy: PreferDualStack
@@ -347,8 +347,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 spec:
   clusterIP: None
@@ -373,8 +373,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.3.0"
-    helm.sh/chart: cairn-operator-0.3.0
+    app.kubernetes.io/version: "0.4.0"
+    helm.sh/chart: cairn-operator-0.4.0
     team: ledger
 spec:
   replicas: 2
@@ -394,8 +394,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: cairn-operator-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: cairn-operator-0.4.0
         team: ledger
       annotations:
         kubectl.kubernetes.io/default-container: operator
@@ -410,12 +410,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: mirror.example:5000/all/cairndb/cairn-operator:0.3.0
+          image: mirror.example:5000/all/cairndb/cairn-operator:0.4.0
           imagePullPolicy: IfNotPresent
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=mirror.example:5000/all/cairndb/cairn:0.3.0
+            - --default-image=mirror.example:5000/all/cairndb/cairn:0.4.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=ledgers
@@ -433,7 +433,7 @@ spec:
             - name: CAIRN_SECRETS_ROLE
               value: ledgers-charts-secrets
             - name: CAIRN_OWN_IMAGE
-              value: mirror.example:5000/all/cairndb/cairn-operator:0.3.0
+              value: mirror.example:5000/all/cairndb/cairn-operator:0.4.0
             - name: TZ
               value: UTC
           ports:

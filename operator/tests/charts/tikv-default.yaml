@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -30,7 +30,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -50,7 +50,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 data:
   tikv.toml: |
     # TiKV's defaults are for a large machine. These settings fit a volume of 5 GiB and 1 GiB of memory.
@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -115,7 +115,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -138,7 +138,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 spec:
   serviceName: demo-pd
   replicas: 1
@@ -218,7 +218,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 spec:
   serviceName: demo-tikv
   replicas: 3

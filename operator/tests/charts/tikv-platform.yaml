@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -33,7 +33,7 @@ metadata:
     app.kubernetes.io/instance: demo
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: cairn
-    helm.sh/chart: cairn-tikv-0.3.0
+    helm.sh/chart: cairn-tikv-0.4.0
 spec:
   serviceName: demo-pd
   replicas: 3

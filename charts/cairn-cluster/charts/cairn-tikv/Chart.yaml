@@ -2,7 +2,7 @@ apiVersion: v2
 name: cairn-tikv
 description: A small PD and TiKV for development. For important data, use a ledger's spec.tikv.managed
 type: application
-version: 0.3.0
+version: 0.4.0
 appVersion: v8.5.7
 kubeVersion: ">=1.33.0-0"
 keywords: [tikv, development]
