@@ -48,6 +48,10 @@ def tupled(parts: list[str]) -> str:
     return "(" + ", ".join(parts) + ("," if len(parts) == 1 else "") + ")"
 
 
+def is_hidden(item: Json) -> bool:
+    return {"other": "#[doc(hidden)]"} in item["attrs"]
+
+
 class Release:
     """The items that a user can name, by the path of their definition."""
 
@@ -67,6 +71,8 @@ class Release:
         for child in (
             crate["index"][str(it)] for it in item["inner"]["module"]["items"]
         ):
+            if is_hidden(child):
+                continue
             target = child["inner"].get("use", child)
             entry = crate["paths"][str(target["id"])]
             key = (*entry["path"], entry["kind"])
@@ -84,7 +90,8 @@ class Writer:
         self.release, self.crate, self.self_type = release, crate, "Self"
 
     def items(self, numbers: list[int | None]) -> list[Json]:
-        return [self.crate["index"][str(it)] for it in numbers if it is not None]
+        found = [self.crate["index"][str(it)] for it in numbers if it is not None]
+        return [item for item in found if not is_hidden(item)]
 
     def path(self, path: Json) -> str:
         entry = self.crate["paths"][str(path["id"])]
@@ -215,7 +222,8 @@ class Writer:
             else shape["fields"] + [None] * shape["has_stripped_fields"]
         )
         fields = self.items(numbers)
-        rest = [".."] * (None in numbers or "non_exhaustive" in item["attrs"])
+        is_open = len(fields) < len(numbers) or "non_exhaustive" in item["attrs"]
+        rest = [".."] * is_open
         pattern = ", ".join(
             [
                 f"{'r#' * (it['name'] in KEYWORDS)}{it['name']}: a{at}"
@@ -324,7 +332,8 @@ def document(checkout: Path) -> dict[str, Json]:
     )
     flags = {
         "RUSTC_BOOTSTRAP": "1",
-        "RUSTDOCFLAGS": "-Zunstable-options --output-format=json --cap-lints=allow",
+        # A hidden module can define an item that is exported elsewhere.
+        "RUSTDOCFLAGS": "-Zunstable-options --output-format=json --cap-lints=allow --document-hidden-items",
     }
     command = [
         "cargo",

@@ -9,3 +9,4 @@ fn is<T: ?Sized>(_: impl std::ops::Deref<Target = T>) {}
 
 include!("89aec61a.rs");
 include!("cb39863f.rs");
+include!("23286790.rs");
