@@ -32,8 +32,8 @@ sample: program ## Runs a ledger with sample data and the explorer, until Ctrl-C
 
 test: $(if $(CRATE),test-crate,test-quick) ## Runs unit tests, the simulation and real processes; CRATE=api [FILTER=] tests one crate
 
-test-changed: test-quick ## Runs that, and the suites that the difference from main can affect; BASE= names another branch
-	@.ci/suites.py changed $(or $(BASE),main)
+test-changed: ## Runs that, and the suites that the difference from main can affect; BASE= names another branch
+	@.ci/suites.py changed $(BASE)
 	@echo "make test-changed: all passed"
 
 test-all: ## Runs `make test` and all suites: lints, outages, TiKV, Kubernetes' API, clients, drivers

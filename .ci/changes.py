@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,9 +27,28 @@ def output_of(*command: str) -> str:
     return subprocess.check_output(command, text=True, cwd=ROOT)
 
 
-def files_changed_since(base: str) -> list[str]:
-    """The files that differ from the common ancestor with a branch, committed or not."""
-    ancestor = output_of("git", "merge-base", base, "HEAD").strip()
+def succeeds(*command: str) -> bool:
+    ran = subprocess.run(command, capture_output=True, cwd=ROOT, check=False)
+    return ran.returncode == 0
+
+
+def main_branch() -> str:
+    """Prefers the remote branch, so that commits on the local `main` count as a change."""
+    has_remote = succeeds("git", "rev-parse", "--verify", "origin/main")
+    return "origin/main" if has_remote else "main"
+
+
+def ancestor_with(base: str) -> str:
+    if not succeeds("git", "merge-base", base, "HEAD"):
+        sys.exit(
+            f"this clone has no commit in common with {base}: "
+            "name another branch with BASE=, or run `git fetch --unshallow`"
+        )
+    return output_of("git", "merge-base", base, "HEAD").strip()
+
+
+def files_changed_since(ancestor: str) -> list[str]:
+    """The files that differ from a commit, committed or not."""
     changed = output_of("git", "diff", "--name-only", "--no-renames", "-z", ancestor)
     new = output_of("git", "ls-files", "--others", "--exclude-standard", "-z")
     return [file for file in (changed + new).split("\0") if file]

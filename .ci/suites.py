@@ -4,7 +4,7 @@
 suites.py list            names the suites
 suites.py run NAME        runs one
 suites.py all [NAME...]   runs these, or all that belong to `make test-all`
-suites.py changed BASE    runs those that the difference from the branch BASE can affect
+suites.py changed [BASE]  runs `make test`, and those that the difference from the branch BASE or main can affect
 suites.py affected BASE   names them, one in a line
 suites.py ci SECONDS      runs the scenario on TiKV, and then the suites that are nearest to the latest commits, while
                           there is time; SECONDS is the time that the run has taken so far
@@ -16,7 +16,7 @@ import subprocess
 import sys
 import time
 import tomllib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from pathlib import Path
@@ -24,7 +24,15 @@ from tempfile import TemporaryFile
 
 sys.dont_write_bytecode = True
 
-from changes import Row, Workspace, files_changed_since, output_of
+from changes import (
+    Row,
+    Workspace,
+    ancestor_with,
+    files_changed_since,
+    main_branch,
+    output_of,
+    succeeds,
+)
 
 # No suite starts after this minute, nor one that is expected to end after the second.
 LAST_START, LAST_END = 45, 53
@@ -215,27 +223,53 @@ def run_all(names: Sequence[str]) -> int:
     return run_many(suites, lambda: 0, has_timeout=False)
 
 
-def affected(files: Sequence[str]) -> list[str]:
-    """The suites of `make test-all` that a change of these files can affect, the nearest first."""
+def affected(files: Sequence[str], edited: Collection[str] = ()) -> list[str]:
+    """The suites of `make test-all` that these files can affect, or whose own rows are edited; the nearest first."""
     workspace = Workspace()
-    weights = {name: workspace.weight(row, files) for name, row in TABLE.items()}
+    weights = {
+        name: 1 if name in edited else workspace.weight(row, files)
+        for name, row in TABLE.items()
+    }
     chosen = [name for name in TABLE if weights[name] and is_in_all(name)]
     return sorted(chosen, key=lambda name: -weights[name])
 
 
+def edited_since(commit: str) -> list[str]:
+    """The suites that are new, or run something else."""
+    show = ["git", "show", f"{commit}:.ci/suites.toml"]
+    earlier = tomllib.loads(output_of(*show)) if succeeds(*show) else {}
+    return [
+        name
+        for name, row in TABLE.items()
+        if any(
+            row.get(key) != earlier.get(name, {}).get(key) for key in ("needs", "run")
+        )
+    ]
+
+
 def run_changed(base: str) -> int:
-    files = files_changed_since(base)
-    names = affected(files)
+    ancestor = ancestor_with(base)
+    files = files_changed_since(ancestor)
+    if not files:
+        sys.exit(
+            f"nothing differs from {base}: BASE=COMMIT compares with an earlier commit"
+        )
+    names = affected(files, edited_since(ancestor))
     print(f"{len(files)} files differ from {base}, and can affect {len(names)} suites")
     for name in names:
-        print(f"  make test-{name:20} about {TABLE[name]['minutes']} min")
+        minutes = TABLE[name]["minutes"] * TABLE[name].get("parts", 1)
+        print(f"  make test-{name:20} about {minutes} min")
     if Workspace().weight(OF_SCENARIOS, files):
         print("Run `make e2e` too, which needs root.")
+    sys.stdout.flush()
+    if code := subprocess.call(["make", "--no-print-directory", "test-quick"]):
+        return code
     return run_many([*map(suite_named, names)], lambda: 0, has_timeout=False)
 
 
 def print_affected(base: str) -> int:
-    for name in affected(files_changed_since(base)):
+    ancestor = ancestor_with(base)
+    for name in affected(files_changed_since(ancestor), edited_since(ancestor)):
         print(name)
     return 0
 
@@ -264,6 +298,8 @@ def main() -> int:
             return run_one(name)
         case ["all", *names]:
             return run_all(names)
+        case ["changed"]:
+            return run_changed(main_branch())
         case ["changed", base]:
             return run_changed(base)
         case ["affected", base]:

@@ -1,6 +1,8 @@
 """The order of the suites, and the time at which they are left out."""
 
+import shutil
 import subprocess
+import tempfile
 import tomllib
 import unittest
 from pathlib import Path
@@ -42,12 +44,55 @@ class Suites(unittest.TestCase):
             ("node/rules/ledger/src/lib.rs", "sim spec outages sinks", "docs"),
             ("node/tests/sim/main.rs", "sim planted", "outages everyday"),
             ("e2e/suites/sinks/run.sh", "sinks lints", "tools"),
+            ("node/storage/tikv/tests/cluster/main.rs", "tikv", "outages"),
+            ("node/testkit/testing/src/lib.rs", "outages kubernetes", "sinks"),
+            ("e2e/federation.sh", "clients explorer", "outages"),
+            ("docs/guides/sql.md", "docs sinks", "outages"),
             ("Cargo.lock", "licences gateway kubernetes", "docs"),
         ):
             names = set(affected([file]))
             self.assertLessEqual(set(chosen.split()), names, file)
             self.assertEqual(set(spared.split()) & names, set(), file)
         self.assertEqual(affected([]), [])
+
+    def test_the_gate_counts_commits_on_main_and_passes_no_empty_change(self):
+        with tempfile.TemporaryDirectory() as clone:
+
+            def run(script):
+                return subprocess.run(
+                    ["bash", "-ec", script],
+                    cwd=clone,
+                    capture_output=True,
+                    text=True,
+                    check=False,
+                )
+
+            (Path(clone) / "Cargo.toml").write_text("[workspace]")
+            # The lints are a stand-in, which fails.
+            (Path(clone) / "Makefile").write_text("test-quick:\ntest-lints:\n\tfalse\n")
+            shutil.copytree(ROOT / ".ci", f"{clone}/.ci")
+            (Path(clone) / ".ci/suites.toml").write_text(
+                "[lints]\nminutes = 1\npaths = ['']\n[images]\nminutes = 1\nrun = 'false'\n"
+            )
+            commit = "git add . && git -c user.name=a -c user.email=a@example.org commit -qm a"
+            run(
+                f"git init -qb main . && {commit} && git update-ref refs/remotes/origin/main HEAD"
+            )
+            for script, said in (
+                (".ci/suites.py changed", "nothing differs from origin/main"),
+                (".ci/suites.py changed other", "BASE="),
+                (
+                    f"touch new && {commit} && .ci/suites.py changed",
+                    "test-lints: FAILED",
+                ),
+            ):
+                ran = run(script)
+                self.assertEqual(ran.returncode, 1, script)
+                self.assertIn(said, ran.stdout + ran.stderr)
+            edit = "sed -i.old 's/false/true/' .ci/suites.toml && rm .ci/*.old"
+            self.assertIn(
+                "images\n", run(f"{edit} && .ci/suites.py affected HEAD").stdout
+            )
 
     def test_an_unknown_suite_is_an_error(self):
         made = subprocess.run(

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the three libraries from the git URL of the last commit, and Rust's also from its package. With them it runs
-# the programs in the docs of the last release, unchanged.
+# the programs in the docs of commit 89aec61a, unchanged.
 # Usage: installs.sh PATH/TO/cairn
 set -euo pipefail
 # shellcheck disable=SC2034 # start_federation runs it
