@@ -71,10 +71,10 @@ kubernetes() {
     render cairn-operator cairn-operator --namespace cairn-system
   } >"$out/install.yaml"
   {
-    echo "# A ledger for evaluation: four validators of Cairn $version, three PDs and three stores of TiKV, without TLS."
+    echo "# A ledger for evaluation: four validators of Cairn $version, three PDs and three stores of TiKV."
     echo "# A restore needs a copy of the Secrets with the label cairndb.io/secret-of=bikes."
     namespace bikes
-    render bikes cairn-cluster --namespace bikes --set preset=tikv-small,tikv.enabled=true
+    render bikes cairn-cluster --namespace bikes --set preset=tikv-small
   } >"$out/ledger-on-tikv.yaml"
   pack "cairn-dashboards-$version" --directory "$work/sources" dashboards
 }

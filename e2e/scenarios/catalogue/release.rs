@@ -40,6 +40,7 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let spec = &object["spec"];
     let image = &object["status"]["image"];
     ensure!(spec["order"]["type"] == "TiKV" && spec["store"]["type"] == "TiKV", "{spec}");
+    ensure!(spec["tikv"]["managed"].is_object(), "the operator does not run its TiKV: {spec}");
     ensure!(*image == format!("ghcr.io/cairndb/cairn:{VERSION}"), "the validators run {image}");
 
     let validators = ["alice", "bob", "carol", "dave"].map(String::from).into();
