@@ -52,8 +52,8 @@ pub(crate) struct Arguments {
     /// [default: as many as DIR has]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=16))]
     shards: Option<u16>,
-    /// Protocol of the chain: those before 5 are for earlier versions of Cairn, and in 1 the validators never
-    /// change [default: 5, or the protocol that DIR was created with]
+    /// Protocol of the chain: those before 6 are for earlier versions of Cairn, and in 1 the validators never
+    /// change [default: 6, or the protocol that DIR was created with]
     #[arg(long, value_parser = genesis::protocol_number())]
     protocol: Option<u16>,
     /// Directory for all data [default: ~/.local/share/cairn/dev]

@@ -44,7 +44,7 @@ pub(crate) enum Command {
             value_name = "name=…,consensus_key=…,member_key=…[,power=1]"
         )]
         validators: Vec<FoundingValidator>,
-        /// Protocol of the chain: those before 5 are for members with earlier versions of Cairn, and in 1 the
+        /// Protocol of the chain: those before 6 are for members with earlier versions of Cairn, and in 1 the
         /// validators never change
         #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = protocol_number())]
         protocol: u16,

@@ -31,7 +31,7 @@ pub(crate) struct Init {
     /// Number of founding members, including you
     #[arg(long, default_value_t = 4, value_parser = number::within(1, VALIDATORS_MAX as u64))]
     members: u64,
-    /// Protocol of the chain: those before 5 are for members with earlier versions of Cairn, and in 1 the
+    /// Protocol of the chain: those before 6 are for members with earlier versions of Cairn, and in 1 the
     /// validators never change
     #[arg(long, default_value_t = Protocol::DEFAULT.number(), value_parser = genesis::protocol_number())]
     protocol: u16,
