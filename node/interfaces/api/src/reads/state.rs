@@ -273,6 +273,8 @@ impl StateReader {
         asset: TransactionId,
         as_of: Height,
     ) -> Result<Option<End>, StoreError> {
+        // With TiKV, the reads for an asset that has moved share the calls of those that find this out.
+        let _scope = query.rehearse([asset], |asset| circulation(query, asset, as_of));
         // Many assets never move. One read of the state shows that, and saves that of their last transaction.
         let first_output = OutputReference { transaction: asset, index: 0 };
         if query.committed_at(&asset, as_of)?.is_some()
