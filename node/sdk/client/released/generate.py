@@ -243,6 +243,10 @@ class Writer:
             if impl["blanket_impl"] or impl["is_negative"]:
                 continue
             self.self_type = self.type(impl["for"])
+            crate = self.self_type.split("::")[0]
+            # A conversion into a type of a private crate.
+            if crate.startswith("cairn") and crate not in PUBLIC:
+                continue
             if not impl["trait"]:
                 for item in self.items(impl["items"]):
                     yield from self.uses(
