@@ -218,11 +218,12 @@ def test_sql_has_the_status_of_the_api(database: Database, tmp_path: Path) -> No
         for asset in (withdrawn, ended):
             client.withdraw(asset, AUTHORITY, from_=ISSUER.public, reason="fraud")
         assert {asset: client.asset(asset)["status"] for asset in expected} == expected
-        load(federation.url, database)
-    assert dict(database.rows("SELECT id, status FROM cairn.statuses")) == expected
-    assert database.rows("SELECT id FROM cairn.current_statements WHERE class = 'lot'") == [(valid,)]
-    query = "SELECT amount, withdrawn, late FROM cairn.retirements WHERE amount < 10 ORDER BY height"
-    assert database.rows(query) == [(3, False, False), (1, False, True), (7, True, False)]
+        load(federation.url, database, "--merge-into", "merged")
+    for schema in ("cairn", "merged"):
+        assert dict(database.rows(f"SELECT id, status FROM {schema}.statuses")) == expected
+        assert database.rows(f"SELECT id FROM {schema}.current_statements WHERE class = 'lot'") == [(valid,)]
+        query = f"SELECT amount, withdrawn, late FROM {schema}.retirements WHERE amount < 10 ORDER BY height"
+        assert database.rows(query) == [(3, False, False), (1, False, True), (7, True, False)]
 
 
 def test_streams_and_webhooks_select_what_happens_to_a_key_an_asset_or_a_class(

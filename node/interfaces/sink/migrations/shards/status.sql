@@ -6,10 +6,12 @@ CREATE OR REPLACE VIEW statuses AS {{
 }};
 COMMENT ON VIEW statuses IS 'The status of the assets and attestations of all shards, each as its home has it now.';
 
-CREATE OR REPLACE VIEW retirements AS {{
+CREATE OR REPLACE VIEW retirements AS
+WITH heights AS MATERIALIZED (SELECT * FROM shard_heights())
+SELECT * FROM ({{
     SELECT @name@ AS shard, r.id, a.asset_id, amount, withdrawn, late, height, time, signers
-    FROM @shard@.retirements r JOIN @assets@ a ON a.id = r.asset_id
-}};
+    FROM @shard@.retirements r JOIN @assets@ a ON a.id = r.asset_id WHERE height <= @height@
+}}) merged;
 COMMENT ON VIEW retirements IS 'The retirements and withdrawals of all shards.';
 
 CREATE OR REPLACE VIEW current_statements AS
