@@ -14,6 +14,8 @@ use super::{
 
 /// The aim for a page of 100 assets.
 const CALLS_MAX: u64 = 8;
+/// A search takes seven of those. Then follow one lookup for rows that the filter cannot see, and two for the status.
+const FILTER_CALLS_MAX: u64 = 10;
 /// The limit for rows that need lookups in the index, and the transactions which those name.
 const DEEP_CALLS_MAX: u64 = 25;
 
@@ -68,7 +70,7 @@ fn a_page_of_old_rows_takes_a_few_calls() {
     let cursor = first["next_cursor"].as_str().unwrap();
     get("/api/v2/assets?limit=100", CALLS_MAX, 100);
     get(&format!("/api/v2/assets?limit=100&cursor={cursor}"), CALLS_MAX, 100);
-    get("/api/v2/assets?limit=100&filter=asset.number%3E%225%22", CALLS_MAX, 100);
+    get("/api/v2/assets?limit=100&filter=asset.number%3E%225%22", FILTER_CALLS_MAX, 100);
     get("/api/v2/blocks?limit=100&order=asc", CALLS_MAX, 100);
     get("/api/v2/assets?limit=100&include=circulation", DEEP_CALLS_MAX, 100);
     get("/api/v2/transactions?limit=100", DEEP_CALLS_MAX, 100);

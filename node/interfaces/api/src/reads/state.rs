@@ -19,7 +19,7 @@ use cairn_ledger::{
     registry::Kind,
     terms::Subject,
 };
-use cairn_query::{AssetRange, Query, StoreError};
+use cairn_query::{AssetRange, Query, StoreError, UnspentList, UnspentRange};
 
 use super::{
     assets::{Circulation, circulation, creation_place},
@@ -273,14 +273,12 @@ impl StateReader {
         asset: TransactionId,
         as_of: Height,
     ) -> Result<Option<End>, StoreError> {
-        // With TiKV, the reads for an asset that has moved share the calls of those that find this out.
-        let _scope = query.rehearse([asset], |asset| circulation(query, asset, as_of));
-        // Many assets never move. One read of the state shows that, and saves that of their last transaction.
-        let first_output = OutputReference { transaction: asset, index: 0 };
-        if query.committed_at(&asset, as_of)?.is_some()
-            && query.spenders(vec![first_output], as_of)?[0].is_none()
-        {
-            return Ok(None);
+        // Most assets circulate. Their list of unspent outputs shows that without a block, and in few calls to TiKV.
+        let first = UnspentRange::first(UnspentList::Asset(asset), as_of, 1);
+        match query.unspent_part(&UnspentRange { newest_first: true, ..first }) {
+            Ok(part) if !part.outputs.is_empty() => return Ok(None),
+            Ok(_) | Err(StoreError::Pruned { .. }) => {}
+            Err(error) => return Err(error),
         }
         let has_moved = match circulation(query, &asset, as_of)? {
             Circulation::Some => return Ok(None),
