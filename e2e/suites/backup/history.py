@@ -195,8 +195,11 @@ def compare(name: str, all_paths: list[str]) -> None:
     for path in all_paths:
 
         def is_same(path: str = path) -> bool:
-            expected = fetch(PORTS[FULL], path)
-            return expected[0] < 500 and fetch(PORTS[name], path) == expected
+            expected, found = fetch(PORTS[FULL], path), fetch(PORTS[name], path)
+            # A balance reads no old block, so it does not know what its asset was made from.
+            if "/balances" in path:
+                found = found[0], found[1].replace(b'"unchecked"', b'"in_force"')
+            return expected[0] < 500 and found == expected
 
         try:
             until(f"{name} answers {path} like a node with all blocks", is_same)
