@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import os
 import re
 import sys
 import tempfile
@@ -97,6 +98,12 @@ def run_on(kind: str, options: argparse.Namespace) -> Counter[str]:
     return sum(counts, Counter())
 
 
+def share_of_kinds() -> list[str]:
+    """CAIRN_SHARE=0/3 chooses every third kind of ledger, as in .ci/share."""
+    parts, count = os.environ.get("CAIRN_SHARE", "0/1").split("/")
+    return [kind for at, kind in enumerate(KINDS) if str(at % int(count)) in parts.split(",")]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cairn")
@@ -104,7 +111,7 @@ def main() -> None:
     parser.add_argument("--python", default=sys.executable, help="an interpreter that has the library")
     parser.add_argument("--only", default="", help="a pattern for the names of scenarios")
     parser.add_argument("--clients", nargs="+", choices=CLIENTS, default=CLIENTS)
-    parser.add_argument("--on", nargs="+", choices=KINDS, default=KINDS)
+    parser.add_argument("--on", nargs="+", choices=KINDS, default=share_of_kinds())
     parser.add_argument("--seeds", nargs="*", type=int, default=[1, 2])
     parser.add_argument("--port", type=int, default=11000)
     options = parser.parse_args()
