@@ -213,3 +213,34 @@ def test_histories_pages_and_receipts_follow_the_asset_across(story: Story, tmp_
         )
         genesis = story.directory / ("shard-1" if shard else "") / "genesis.json"
         assert re.search(expected, cairn("verify", "receipt", file, "--genesis", genesis).stdout)
+
+
+def test_an_upgraded_sink_completes_the_views_beside_a_reader(story: Story, postgres: Postgres) -> None:
+    database = postgres.database()
+    load(story.urls[0], database, "--schema", "s0", "--merge-into", "cairn")
+    load(story.urls[1], database, "--schema", "s1")
+    # What a sink of 0.3.0 does to these when it joins.
+    database.rows("INSERT INTO cairn.members VALUES ('s1', %s)", story.home)
+    database.rows(
+        "CREATE OR REPLACE VIEW cairn.current_statements AS SELECT text 's1' AS shard, "
+        "id, height, time, signers, about_asset, about_key, class, data FROM s1.statements"
+    )
+    leaves_out_expired = "SELECT pg_get_viewdef('cairn.current_statements') LIKE '%expiries%'"
+    with database.connect(autocommit=False) as reader:
+        reader.execute("TABLE cairn.current_statements")
+        load(story.urls[1], database, "--schema", "s1", "--merge-into", "cairn")
+    assert database.rows("SELECT shard FROM cairn.statuses WHERE id = %s", story.asset) == [("s1",)]
+    assert not database.value(leaves_out_expired)
+    load(story.urls[1], database, "--schema", "s1", "--merge-into", "cairn")
+    assert database.value(leaves_out_expired)
+
+
+# It is the last, because it adds assets to the story.
+def test_a_part_of_a_voucher_is_unchecked(story: Story, postgres: Postgres) -> None:
+    line = f'asset split {story.voucher}:1 --part {{"n":2}} --part {{"n":3}}'
+    part, _ = story.run(0, "alice", line)["assets"]
+    assert story.get(0, f"assets/{part}")["status"] == "unchecked"
+    database = postgres.database()
+    load(story.urls[0], database, "--schema", "s0", "--merge-into", "cairn")
+    for schema in ("s0", "cairn"):
+        assert database.value(f"SELECT status FROM {schema}.statuses WHERE id = %s", part) == "unchecked"

@@ -26,17 +26,19 @@ CREATE VIEW statuses AS
 SELECT s.id, text 'asset' AS kind, s.class, s.expires_at,
        CASE WHEN s.withdrawn_by IS NOT NULL THEN 'withdrawn'
             WHEN s.frozen_by IS NOT NULL THEN 'frozen'
-            WHEN EXISTS (
-                WITH RECURSIVE ancestors (id) AS (
-                    SELECT parent_id FROM parents WHERE asset_id = s.id
-                    UNION SELECT p.parent_id FROM parents p JOIN ancestors ON p.asset_id = ancestors.id)
-                SELECT FROM ancestors JOIN asset_states p USING (id)
-                WHERE p.frozen_by IS NOT NULL OR p.withdrawn_by IS NOT NULL) THEN 'tainted'
+            WHEN origin.is_tainted THEN 'tainted'
             WHEN NOT EXISTS (SELECT FROM unspent WHERE asset_id = s.id)
                  AND NOT EXISTS (SELECT FROM move_steps WHERE asset_id = s.id) THEN 'retired'
             WHEN s.expires_at <= now() THEN 'expired'
+            WHEN origin.has_voucher THEN 'unchecked'
             ELSE 'in_force' END AS status
-FROM asset_states s
+FROM asset_states s, LATERAL (
+    WITH RECURSIVE ancestors (id) AS (
+        SELECT parent_id FROM parents WHERE asset_id = s.id
+        UNION SELECT p.parent_id FROM parents p JOIN ancestors ON p.asset_id = ancestors.id)
+    SELECT bool_or(p.frozen_by IS NOT NULL OR p.withdrawn_by IS NOT NULL) AS is_tainted,
+           bool_or(a.home_id IS NOT NULL) AS has_voucher
+    FROM ancestors JOIN assets a USING (id), LATERAL (SELECT * FROM asset_states WHERE id = a.id OFFSET 0) p) origin
 UNION ALL
 SELECT s.id, 'attestation', s.class, e.expires_at,
        CASE WHEN ending.metadata->'$cairn' ? 'authority' THEN 'withdrawn'
@@ -61,7 +63,7 @@ COMMENT ON COLUMN statuses.id IS 'The id of the asset or the attestation.';
 COMMENT ON COLUMN statuses.kind IS 'asset or attestation.';
 COMMENT ON COLUMN statuses.class IS 'The name of its class, if any.';
 COMMENT ON COLUMN statuses.expires_at IS 'The first moment at which it is expired, if it expires.';
-COMMENT ON COLUMN statuses.status IS 'withdrawn, frozen, tainted, retired, expired or in_force.';
+COMMENT ON COLUMN statuses.status IS 'withdrawn, frozen, tainted, retired, expired, unchecked or in_force.';
 
 COMMENT ON VIEW retirements IS 'Each time that shares have left circulation. Their sum is the retired of supply.';
 COMMENT ON COLUMN retirements.id IS 'The id of its transaction.';

@@ -13,13 +13,3 @@ SELECT * FROM ({{
     FROM @shard@.retirements r JOIN @assets@ a ON a.id = r.asset_id WHERE height <= @height@
 }}) merged;
 COMMENT ON VIEW retirements IS 'The retirements and withdrawals of all shards.';
-
-CREATE OR REPLACE VIEW current_statements AS
-WITH heights AS MATERIALIZED (SELECT * FROM shard_heights())
-SELECT * FROM ({{
-    SELECT @name@ AS shard, id, height, time, signers, about_asset, about_key, class, data FROM @shard@.statements
-    WHERE height <= @height@
-      AND NOT EXISTS (SELECT FROM @shard@.spends s WHERE s.transaction_id = id AND s.height <= @height@)
-      AND NOT EXISTS (SELECT FROM @shard@.expiries e WHERE e.asset_id = id AND e.expires_at <= now())
-}}) merged;
-COMMENT ON VIEW current_statements IS 'The statements of all shards that are neither revoked, withdrawn nor expired.';

@@ -25,6 +25,7 @@ const LATER_VIEWS: [(&str, &str); 3] = [
     ("asset_states", include_str!("../../migrations/shards/states.sql")),
     ("statuses", include_str!("../../migrations/shards/status.sql")),
 ];
+const EXPIRED: &str = include_str!("../../migrations/shards/expired.sql");
 
 /// The assets of a shard by their merged ids. Two queries can each use an index, which one with CASE could not.
 /// A ledger that is no shard can give its asset the id of any other, so its vouchers keep their own ids.
@@ -84,16 +85,24 @@ pub(crate) async fn merge(
         register(connection, name, chain).await?;
         connection.script(&views(VIEWS, &members(connection).await?)).await.map_err(failed)?;
     }
-    // In an upgrade the last sink writes these, and none waits for another.
+    // In an upgrade the last sink writes these, and none waits for another. An earlier sink joins without them.
     for (view, text) in LATER_VIEWS {
+        let schemas_in_view = format!(
+            "SELECT c.relnamespace FROM pg_rewrite r \
+             JOIN pg_depend d ON (d.classid, d.objid) = ('pg_rewrite'::regclass, r.oid) \
+             JOIN pg_class c ON (d.refclassid, d.refobjid) = ('pg_class'::regclass, c.oid) \
+             WHERE r.ev_class = to_regclass('{view}')"
+        );
         let is_due = format!(
-            "SELECT WHERE ({is_new} OR to_regclass('{view}') IS NULL) \
-             AND NOT EXISTS (SELECT FROM members WHERE to_regclass(format('%I.{view}', shard)) IS NULL)"
+            "SELECT FROM members \
+             HAVING bool_or({is_new} OR to_regnamespace(quote_ident(shard)) NOT IN ({schemas_in_view})) \
+             AND bool_and(to_regclass(format('%I.{view}', shard)) IS NOT NULL)"
         );
         if !connection.rows(&is_due).await?.is_empty() {
             connection.script(&views(text, &members(connection).await?)).await.map_err(failed)?;
         }
     }
+    connection.script(&views(EXPIRED, &members(connection).await?)).await.map_err(failed)?;
     connection.commit().await
 }
 
