@@ -115,12 +115,13 @@ impl Client {
         if !self.has_registers()? && !self.status_with_protocol()?.rules().has_terms() {
             return Ok(AssetState::default());
         }
-        let answer = match self.read_asset(asset) {
-            Ok(answer) if answer.status != 404 => answer,
+        let read = || Ok(Some(self.read_asset(asset)?).filter(|answer| answer.status != 404));
+        let answer = match self.current_if_absent(read) {
+            Ok(Some(answer)) => answer,
             Err(error) if !error.needs_blocks() && !error.is_store_unavailable() => {
                 return Err(error);
             }
-            Ok(_) | Err(_) => return self.state_by_standing(asset, None),
+            Ok(None) | Err(_) => return self.state_by_standing(asset, None),
         };
         let mut shown: Shown = answer.json()?;
         match shown.state.take() {
@@ -290,5 +291,22 @@ impl Client {
         Ok(metadata
             .and_then(|it| build::prepare_create(data, &it, &output, &signers))
             .map_err(PaymentError::Build)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::{client_of, status_of};
+
+    #[test]
+    fn an_asset_that_a_lagging_validator_lacks_is_read_again() {
+        let (status, shown) = (status_of(6, true), r#"{"status":"in_force"}"#);
+        let stub = Stub::start(vec![(200, &status), (404, "{}"), (200, &status), (200, shown)]);
+        let asset = "1".repeat(64).parse().unwrap();
+        assert_eq!(client_of(&[&stub]).asset_state(&asset).unwrap(), AssetState::default());
+        assert!(stub.asked()[3].contains("holders=0"), "{:?}", stub.asked());
     }
 }
