@@ -1,11 +1,14 @@
 """One status for assets and attestations, provenance, recalls, and who may receive."""
 
 import json
+import threading
 import time
+from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import urlopen
 
-from gateways import Json, request, run
+from gateways import BASE_PORT, Caller, Json, Replica, request, run, wait_until_ready
 from test_registers import Base
 
 AUTHORITY = {"account": "agency", "may": ["freeze", "withdraw"]}
@@ -13,6 +16,24 @@ AUTHORITY = {"account": "agency", "may": ["freeze", "withdraw"]}
 
 def in_seconds(seconds: int) -> str:
     return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat(timespec="seconds")
+
+
+class WithoutStatusInBalances(BaseHTTPRequestHandler):
+    """A stand-in for a validator of 0.3.0, in front of a real one."""
+
+    def do_GET(self) -> None:
+        answer = request(BASE_PORT, "GET", self.path)
+        body = answer.json
+        if "/balances" in self.path:
+            for balance in body["items"]:
+                del balance["status"]
+        self.send_response(answer.status)
+        self.send_header("cairn-height", answer.headers.get("cairn-height", "0"))
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+    def log_message(self, *_: object, **__: object) -> None:
+        pass
 
 
 class Lots(Base):
@@ -92,6 +113,20 @@ class Status(Lots):
         self.api.post("unfreezes", {"authority": "agency", "asset": wheat, "reason": "tested"})
         self.assert_status(flour, "in_force")
         self.assert_status(wheat, "retired")
+
+    def test_a_balance_from_an_earlier_validator_does_not_look_clean(self) -> None:
+        self.declared("rye", authority=AUTHORITY)
+        rye = self.lot("rye", "rye", "100")
+        [flour] = self.split(rye, "100", flour="80")
+        self.api.post("freezes", {"authority": "agency", "asset": rye, "reason": "ergot"})
+        with ExitStack() as stack:
+            earlier = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", BASE_PORT + 22), WithoutStatusInBalances))
+            threading.Thread(target=earlier.serve_forever).start()
+            stack.callback(earlier.shutdown)
+            replica = Replica(stack, self.config, BASE_PORT + 20, f"http://127.0.0.1:{earlier.server_port}")
+            wait_until_ready(replica.port + 1)
+            [balance] = Caller(replica.port).get(f"accounts/office/balances?asset={flour}")["items"]
+        self.assertEqual(balance.get("status"), "tainted")
 
     def test_withdrawn_shares_are_told_from_retired_ones(self) -> None:
         self.declared("green", authority=AUTHORITY)

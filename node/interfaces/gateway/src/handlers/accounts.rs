@@ -59,29 +59,30 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
             .optional_text("joint", unless_zero(amounts.joint))
             .flag("frozen", entry.frozen_by.is_some())
             .flag("expired", has_passed(entry.expires_ms));
-        let status = status_of(call, entry)?.filter(|status| *status != AssetStatus::InForce);
+        let status = Some(status_of(call, entry)?).filter(|status| *status != AssetStatus::InForce);
         Ok(status.into_iter().fold(balance, Object::status))
     };
     let items = page.items.iter().map(item).collect::<Result<_, Rejection>>()?;
     Ok(Reply::page(items, page.next_cursor))
 }
 
-/// A shard that has only vouchers of an asset does not know what it was made from.
-fn status_of(call: &Call<'_>, entry: &BalanceEntry) -> Result<Option<AssetStatus>, Rejection> {
-    if entry.status.is_none() {
-        // A balance from the state, or from an earlier release, has only these two.
-        let expired = has_passed(entry.expires_ms).then_some(AssetStatus::Expired);
-        return Ok(entry.frozen_by.map(|_| AssetStatus::Frozen).or(expired));
-    }
+/// A shard that has only vouchers of an asset does not know what it was made from. Nor does a certified balance, or one
+/// from an earlier release, which has no status.
+fn status_of(call: &Call<'_>, entry: &BalanceEntry) -> Result<AssetStatus, Rejection> {
     let is_present = !call.parameters.has("until");
-    if call.ledger.all().len() == 1 || !is_present || entry.status != Some(AssetStatus::InForce) {
-        return Ok(entry.status);
+    match entry.status {
+        Some(AssetStatus::InForce) if is_present && call.ledger.all().len() > 1 => {}
+        Some(status) => return Ok(status),
+        None if entry.frozen_by.is_some() => return Ok(AssetStatus::Frozen),
+        None if is_present => {}
+        None if has_passed(entry.expires_ms) => return Ok(AssetStatus::Expired),
+        None => return Ok(AssetStatus::Unchecked),
     }
     let asset = &entry.balance.asset_id;
     let mut state = call.ledger.home(asset)?.asset_state(asset)?;
     // The account has shares, whatever has become of those at home.
     (state.withdrawn_by, state.retired) = (None, false);
-    Ok(Some(state.status(cairn_base::clock::unix_ms())))
+    Ok(state.status(cairn_base::clock::unix_ms()))
 }
 
 pub(crate) fn statement(call: &Call<'_>) -> Answer {
