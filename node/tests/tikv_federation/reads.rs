@@ -14,7 +14,7 @@ use super::{
 
 /// The aim for a page of 100 assets.
 const CALLS_MAX: u64 = 8;
-/// A search takes seven of those. Then follow one lookup for rows that the filter cannot see, and two for the status.
+/// A filtered page also looks for rows that the filter cannot see, and so misses that aim.
 const FILTER_CALLS_MAX: u64 = 10;
 /// The limit for rows that need lookups in the index, and the transactions which those name.
 const DEEP_CALLS_MAX: u64 = 25;

@@ -304,9 +304,11 @@ mod tests {
     #[test]
     fn an_asset_that_a_lagging_validator_lacks_is_read_again() {
         let (status, shown) = (status_of(6, true), r#"{"status":"in_force"}"#);
-        let stub = Stub::start(vec![(200, &status), (404, "{}"), (200, &status), (200, shown)]);
+        let status = (200, status.as_str());
+        // After a 404 the client checks that the URL is that of an API, and then asks for the current height.
+        let stub = Stub::start(vec![status, (404, "{}"), status, status, (200, shown)]);
         let asset = "1".repeat(64).parse().unwrap();
         assert_eq!(client_of(&[&stub]).asset_state(&asset).unwrap(), AssetState::default());
-        assert!(stub.asked()[3].contains("holders=0"), "{:?}", stub.asked());
+        assert!(stub.asked()[4].contains("holders=0"), "{:?}", stub.asked());
     }
 }
