@@ -39,6 +39,8 @@ def main_branch() -> str:
 
 
 def ancestor_with(base: str) -> str:
+    if not succeeds("git", "rev-parse", "--verify", base):
+        sys.exit(f"this clone has no branch or commit {base}: name another with BASE=")
     if not succeeds("git", "merge-base", base, "HEAD"):
         sys.exit(
             f"this clone has no commit in common with {base}: "
