@@ -10,6 +10,9 @@ use crate::{Client, Error, Fault, Height, Page, PublicKey, Result, TransactionId
 /// Most empty pages in a row. A filter that matches few rows has some.
 const EMPTY_PAGES_MAX: usize = 10_000;
 
+/// How the releases answer for a route that they lack.
+const UNKNOWN_ROUTE: &str = "Not found";
+
 /// As in API v2.
 const PAGE_ROWS_DEFAULT: usize = 100;
 
@@ -197,6 +200,10 @@ impl<T: DeserializeOwned> Pages<T> {
     fn fetch(&mut self, query: Query) -> Result<Page<T>> {
         let answer = self.client.read(&self.path, query.clone(), self.min_height)?;
         if let (404, Some(asset)) = (answer.status, &self.asset) {
+            // The code is the same as for a missing asset.
+            if answer.problem()["detail"] == UNKNOWN_ROUTE {
+                return Err(crate::TermsError::EarlierValidator(answer.url).into());
+            }
             return Err(self.client.missing_asset(asset));
         }
         let answer = answer.success()?;
@@ -284,6 +291,16 @@ mod tests {
         let pages = client_of(&[&liar, &honest]).pages("/x", Query::new());
         assert_eq!(pages.items().collect::<Result<Vec<u8>>>().unwrap(), [3]);
         assert_eq!(honest.asked(), ["GET /x?min_height=1"]);
+    }
+
+    #[test]
+    fn a_route_that_a_validator_lacks_is_not_a_missing_asset() {
+        let unknown = (404, r#"{"status":404,"code":"NOT_FOUND","detail":"Not found"}"#);
+        let stub = Stub::start(vec![unknown, (200, r#"{"chain_id":"a"}"#), (404, "{}")]);
+        let asset = "1".repeat(64).parse().unwrap();
+        let error =
+            client_of(&[&stub]).descendants(&asset, Query::new()).next().unwrap().unwrap_err();
+        assert!(error.to_string().contains("earlier release"), "{error}");
     }
 
     #[test]

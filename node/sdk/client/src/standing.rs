@@ -24,6 +24,9 @@ struct Shown {
     /// A validator that gives it leaves out only a state that is empty.
     status: Option<IgnoredAny>,
     class: Option<IgnoredAny>,
+    kind: Option<String>,
+    #[serde(default)]
+    parents: Vec<IgnoredAny>,
     #[serde(default)]
     holders: Vec<IgnoredAny>,
     holders_complete: Option<bool>,
@@ -43,6 +46,12 @@ struct Metadata {
 }
 
 impl Shown {
+    /// A validator that gives no status overlooks withdrawn ancestors, other shards, and the expiry of an attestation.
+    fn is_unchecked(&self) -> bool {
+        let may_expire = self.class.is_some() && self.kind.as_deref() == Some("statement");
+        self.status.is_none() && (may_expire || !self.parents.is_empty())
+    }
+
     /// The last transaction, if it has withdrawn all that was left.
     fn withdrawal(&self) -> Option<TransactionId> {
         let last = self.last_transaction.as_ref()?;
@@ -124,11 +133,13 @@ impl Client {
             Ok(None) | Err(_) => return self.state_by_standing(asset, None),
         };
         let mut shown: Shown = answer.json()?;
-        match shown.state.take() {
-            Some(state) => Ok(state),
-            None if shown.class.is_none() || shown.status.is_some() => Ok(AssetState::default()),
-            None => self.state_by_standing(asset, Some(&shown)),
-        }
+        let mut state = match shown.state.take() {
+            Some(state) => state,
+            None if shown.class.is_none() || shown.status.is_some() => AssetState::default(),
+            None => self.state_by_standing(asset, Some(&shown))?,
+        };
+        state.parents_unchecked |= shown.is_unchecked() && self.has_registers()?;
+        Ok(state)
     }
 
     /// Whether the attestations of a class with `admits` admit a key.
@@ -310,5 +321,22 @@ mod tests {
         let asset = "1".repeat(64).parse().unwrap();
         assert_eq!(client_of(&[&stub]).asset_state(&asset).unwrap(), AssetState::default());
         assert!(stub.asked()[4].contains("holders=0"), "{:?}", stub.asked());
+    }
+
+    #[test]
+    fn what_a_validator_without_statuses_overlooks_is_unchecked() {
+        let (status, asset) = (status_of(5, true), "1".repeat(64).parse().unwrap());
+        let state = serde_json::to_string(&AssetState::default()).unwrap();
+        for (fields, is_unchecked) in [
+            (r#""parents":["a"]"#, true),
+            (r#""kind":"statement","class":{}"#, true),
+            (r#""parents":["a"],"status":"in_force""#, false),
+            (r#""kind":"asset","class":{}"#, false),
+        ] {
+            let shown = format!(r#"{{"state":{state},{fields}}}"#);
+            let stub = Stub::start(vec![(200, &status), (200, &shown)]);
+            let state = client_of(&[&stub]).asset_state(&asset).unwrap();
+            assert_eq!(state.parents_unchecked, is_unchecked, "{fields}");
+        }
     }
 }

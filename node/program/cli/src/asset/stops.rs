@@ -88,6 +88,7 @@ pub(crate) fn attestation_status(item: &Json, is_revoked: bool) -> &'static str 
         Some("withdrawn") => "withdrawn",
         Some("expired") => "expired",
         _ if is_revoked => "revoked",
+        None if !item["class"].is_null() => "unchecked",
         _ => "in force",
     }
 }
