@@ -57,7 +57,12 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     drop(cordoned);
     back(scenario, &federation)?;
     restart_refuses_no_connection(scenario, &federation)?;
-    ensure!(identities(scenario, &federation)? == before, "keys or volumes have changed");
+    // The status has alice's keys again only when the operator has asked the new pod.
+    scenario.until("keys and volumes are the same", || {
+        let now = identities(scenario, &federation)?;
+        ensure!(now == before, "{before:?} became {now:?}");
+        Ok(())
+    })?;
     scenario.check(&federation, client)
 }
 
