@@ -4,7 +4,7 @@
 use std::{env, time::Instant};
 
 use anyhow::{Context, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     client::Client,
@@ -84,6 +84,10 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     install_present_operator(scenario)?;
     is_unchanged()?;
     on_ledger(scenario, &["rollback", LEDGER, "1"])?;
+    // That revision also has the earlier image, which refuses a converted store in TiKV. The guide has the remedy.
+    federation.wait_for_reason(scenario, "Degraded", "FormatTooNew")?;
+    client.wait_for_commits(10, TIMEOUT)?;
+    federation.patch(scenario, json!({ "image": { "tag": VERSION } }))?;
     stores_in(scenario, &federation, "Embedded", is_whole)?;
     // From here on, only the validators' copies have the blocks.
     scenario.kubectl(&[
