@@ -370,5 +370,8 @@ class Alone(unittest.TestCase):
                 request(port, "GET", "/api/v2/status").json.get("pruning", {}).get("pruned_to", 0) >= last["height"]
             ),
         )
-        self.assertEqual(read(), before)
+        # Only its pruned CREATE says what an asset was made from.
+        ann, bob, holds, cy = before
+        ann, bob, cy = ([{"status": "unchecked"} | row for row in balances] for balances in (ann, bob, cy))
+        self.assertEqual(read(), [ann, bob, holds, cy])
         self.assertEqual(api.ask("GET", f"accounts/ann/balances?until={FAR}").problem[:2], (410, "PRUNED"))
