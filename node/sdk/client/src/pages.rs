@@ -300,7 +300,8 @@ mod tests {
         let asset = "1".repeat(64).parse().unwrap();
         let error =
             client_of(&[&stub]).descendants(&asset, Query::new()).next().unwrap().unwrap_err();
-        assert!(error.to_string().contains("earlier release"), "{error}");
+        let Error::Terms(cause) = error else { panic!("{error}") };
+        assert!(matches!(*cause, crate::TermsError::EarlierValidator(_)), "{cause}");
     }
 
     #[test]

@@ -66,8 +66,8 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
     Ok(Reply::page(items, page.next_cursor))
 }
 
-/// A shard that has only vouchers of an asset does not know what it was made from. Nor does a certified balance, or one
-/// from an earlier release, which has no status.
+/// A shard that has only vouchers of an asset does not know what it was made from. A balance from a pruned node's
+/// state, or from an earlier release, has no status.
 fn status_of(call: &Call<'_>, entry: &BalanceEntry) -> Result<AssetStatus, Rejection> {
     let is_present = !call.parameters.has("until");
     match entry.status {
