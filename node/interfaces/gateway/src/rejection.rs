@@ -265,7 +265,9 @@ fn key_used(id: TransactionId, detail: &str) -> Rejection {
 
 fn of_terms(error: &TermsError) -> Rejection {
     let (code, field) = match error {
-        TermsError::Unconfirmed(_) => return Rejection::own(LEDGER_UNAVAILABLE, error),
+        TermsError::Unconfirmed(_) | TermsError::EarlierValidator(_) => {
+            return Rejection::own(LEDGER_UNAVAILABLE, error);
+        }
         TermsError::NotTakeable(_) => {
             return Rejection::own(INSUFFICIENT_FUNDS, error).in_field("amount");
         }

@@ -5,7 +5,9 @@ use std::{collections::HashSet, fmt, marker::PhantomData};
 use cairn_api_types::{Asset, BlockSummary, Output, Step, Unseen};
 use serde::de::DeserializeOwned;
 
-use crate::{Client, Error, Fault, Height, Page, PublicKey, Result, TransactionId, http};
+use crate::{
+    Client, Error, Fault, Height, Page, PublicKey, Result, TermsError, TransactionId, http,
+};
 
 /// Most empty pages in a row. A filter that matches few rows has some.
 const EMPTY_PAGES_MAX: usize = 10_000;
@@ -202,7 +204,8 @@ impl<T: DeserializeOwned> Pages<T> {
         if let (404, Some(asset)) = (answer.status, &self.asset) {
             // The code is the same as for a missing asset.
             if answer.problem()["detail"] == UNKNOWN_ROUTE {
-                return Err(crate::TermsError::EarlierValidator(answer.url).into());
+                self.client.fail_over(answer.at);
+                return Err(TermsError::EarlierValidator(answer.url).into());
             }
             return Err(self.client.missing_asset(asset));
         }
@@ -236,6 +239,13 @@ impl<T: DeserializeOwned> Pages<T> {
     }
 }
 
+fn another_may_answer(error: &Error) -> bool {
+    match error {
+        Error::Terms(cause) => matches!(**cause, TermsError::EarlierValidator(_)),
+        error => matches!(error, Error::InvalidAnswer(_)),
+    }
+}
+
 impl<T: DeserializeOwned> Iterator for Pages<T> {
     type Item = Result<Page<T>>;
 
@@ -243,7 +253,8 @@ impl<T: DeserializeOwned> Iterator for Pages<T> {
         let query = self.query.take()?;
         let mut page = self.fetch(query);
         // Before its first row, a list can begin again at the next validator.
-        while let (Err(Error::InvalidAnswer(_)), Some(first)) = (&page, self.first.clone())
+        while let (Err(error), Some(first)) = (&page, self.first.clone())
+            && another_may_answer(error)
             && self.restarts + 1 < self.client.urls().len()
         {
             (self.restarts, self.empty_pages) = (self.restarts + 1, 0);
@@ -301,7 +312,12 @@ mod tests {
         let error =
             client_of(&[&stub]).descendants(&asset, Query::new()).next().unwrap().unwrap_err();
         let Error::Terms(cause) = error else { panic!("{error}") };
-        assert!(matches!(*cause, crate::TermsError::EarlierValidator(_)), "{cause}");
+        assert!(matches!(*cause, TermsError::EarlierValidator(_)), "{cause}");
+
+        let earlier = Stub::start(vec![unknown, (200, r#"{"chain_id":"a"}"#)]);
+        let upgraded = Stub::start(vec![(200, r#"{"as_of":1,"items":[],"next_cursor":null}"#)]);
+        let mut pages = client_of(&[&earlier, &upgraded]).descendants(&asset, Query::new());
+        assert!(pages.next().unwrap().unwrap().items.is_empty());
     }
 
     #[test]
