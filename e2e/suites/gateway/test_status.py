@@ -1,9 +1,11 @@
 """One status for assets and attestations, provenance, recalls, and who may receive."""
 
 import json
+import re
 import threading
 import time
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import urlopen
@@ -18,7 +20,10 @@ def in_seconds(seconds: int) -> str:
     return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat(timespec="seconds")
 
 
-class WithoutStatusInBalances(BaseHTTPRequestHandler):
+ASSET = re.compile(r"/api/v2/assets/[0-9a-f]{64}(\?.*)?")
+
+
+class WithoutStatuses(BaseHTTPRequestHandler):
     """A stand-in for a validator of 0.3.0, in front of a real one."""
 
     def do_GET(self) -> None:
@@ -27,13 +32,31 @@ class WithoutStatusInBalances(BaseHTTPRequestHandler):
         if "/balances" in self.path:
             for balance in body["items"]:
                 del balance["status"]
-        self.send_response(answer.status)
-        self.send_header("cairn-height", answer.headers.get("cairn-height", "0"))
+        if ASSET.fullmatch(self.path):
+            status = body.pop("status", None)
+            if status == "retired":
+                del body["state"]
+        self.respond(answer.status, body, answer.headers.get("cairn-height", "0"))
+
+    def respond(self, status: int, body: Json, height: str = "0") -> None:
+        self.send_response(status)
+        self.send_header("cairn-height", height)
         self.end_headers()
         self.wfile.write(json.dumps(body).encode())
 
     def log_message(self, *_: object, **__: object) -> None:
         pass
+
+
+class WithDamagedBlocks(WithoutStatuses):
+    reads = 0
+
+    def do_GET(self) -> None:
+        if not ASSET.fullmatch(self.path):
+            super().do_GET()
+            return
+        WithDamagedBlocks.reads += 1
+        self.respond(503, {"status": 503, "code": "BLOCK_DAMAGED", "detail": "block 3 is damaged"})
 
 
 class Lots(Base):
@@ -114,18 +137,41 @@ class Status(Lots):
         self.assert_status(flour, "in_force")
         self.assert_status(wheat, "retired")
 
+    @contextmanager
+    def gateway_of(self, stand_in: type[WithoutStatuses]) -> Iterator[Caller]:
+        with ExitStack() as stack:
+            earlier = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", BASE_PORT + 22), stand_in))
+            threading.Thread(target=earlier.serve_forever).start()
+            stack.callback(earlier.shutdown)
+            replica = Replica(stack, self.config, BASE_PORT + 20, f"http://127.0.0.1:{earlier.server_port}")
+            wait_until_ready(replica.port + 1)
+            yield Caller(replica.port)
+
+    def test_an_earlier_validator_shows_nothing_as_in_force_that_has_ended(self) -> None:
+        kept, retired = (self.api.create("office", "5") for _ in range(2))
+        body = {"issuer": "office", "about_asset": kept, "data": {"grade": "A"}}
+        valid, revoked = (self.api.post("attestations", body)["transaction_id"] for _ in range(2))
+        self.api.post(f"attestations/{revoked}/revoke", {"issuer": "office"})
+        self.api.post("retirements", {"asset": retired, "from": "office", "amount": "5"})
+        with self.gateway_of(WithoutStatuses) as gateway:
+            statuses = [gateway.get(f"assets/{asset}")["status"] for asset in (kept, retired, valid, revoked)]
+        self.assertEqual(statuses, ["in_force", "unchecked", "in_force", "retired"])
+
+    def test_balances_from_an_earlier_validator_need_no_block(self) -> None:
+        for _ in range(3):
+            self.api.create("collector", "5")
+        with self.gateway_of(WithDamagedBlocks) as gateway:
+            balances = gateway.get("accounts/collector/balances")["items"]
+        self.assertEqual([(row["amount"], row["status"]) for row in balances], [("5", "unchecked")] * 3)
+        self.assertEqual(WithDamagedBlocks.reads, 1)
+
     def test_a_balance_from_an_earlier_validator_does_not_look_clean(self) -> None:
         self.declared("rye", authority=AUTHORITY)
         rye = self.lot("rye", "rye", "100")
         [flour] = self.split(rye, "100", flour="80")
         self.api.post("freezes", {"authority": "agency", "asset": rye, "reason": "ergot"})
-        with ExitStack() as stack:
-            earlier = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", BASE_PORT + 22), WithoutStatusInBalances))
-            threading.Thread(target=earlier.serve_forever).start()
-            stack.callback(earlier.shutdown)
-            replica = Replica(stack, self.config, BASE_PORT + 20, f"http://127.0.0.1:{earlier.server_port}")
-            wait_until_ready(replica.port + 1)
-            [balance] = Caller(replica.port).get(f"accounts/office/balances?asset={flour}")["items"]
+        with self.gateway_of(WithoutStatuses) as gateway:
+            [balance] = gateway.get(f"accounts/office/balances?asset={flour}")["items"]
         self.assertEqual(balance.get("status"), "tainted")
 
     def test_withdrawn_shares_are_told_from_retired_ones(self) -> None:

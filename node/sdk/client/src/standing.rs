@@ -46,18 +46,29 @@ struct Metadata {
 }
 
 impl Shown {
+    fn is(&self, kind: &str) -> bool {
+        self.kind.as_deref() == Some(kind)
+    }
+
+    /// Whether all its outputs are spent.
+    fn is_gone(&self) -> bool {
+        self.holders.is_empty() && self.holders_complete != Some(false)
+    }
+
     /// A validator that gives no status overlooks withdrawn ancestors, other shards, and the expiry of an attestation.
-    fn is_unchecked(&self) -> bool {
-        let may_expire = self.class.is_some() && self.kind.as_deref() == Some("statement");
-        self.status.is_none() && (may_expire || !self.parents.is_empty())
+    /// Nor does it tell retired shares from moved ones.
+    fn is_unchecked(&self, state: &AssetState) -> bool {
+        let may_expire = self.class.is_some() && self.is("statement");
+        let may_be_retired =
+            self.is("asset") && self.is_gone() && state.withdrawn_by.is_none() && !state.deleted;
+        self.status.is_none() && (may_expire || may_be_retired || !self.parents.is_empty())
     }
 
     /// The last transaction, if it has withdrawn all that was left.
     fn withdrawal(&self) -> Option<TransactionId> {
         let last = self.last_transaction.as_ref()?;
         let act = last.metadata.as_ref()?.terms.authority.as_ref()?.act;
-        let is_gone = self.holders.is_empty() && self.holders_complete != Some(false);
-        (act == Power::Withdraw && is_gone).then_some(last.id)
+        (act == Power::Withdraw && self.is_gone()).then_some(last.id)
     }
 }
 
@@ -121,16 +132,29 @@ impl Client {
     /// The state of an asset or an attestation, from which [`AssetState::status`] follows, and who wrote
     /// its present data. It is one validator's word. Look at it before you rely on the asset's data or files.
     pub fn asset_state(&self, asset: &TransactionId) -> Result<AssetState> {
+        match self.state_from_blocks(asset) {
+            Err(error) if error.needs_blocks() || error.is_store_unavailable() => {
+                self.state_without_blocks(asset)
+            }
+            state => state,
+        }
+    }
+
+    /// The part of [`Self::asset_state`] that is not in blocks, so its parents are unchecked.
+    #[doc(hidden)]
+    pub fn state_without_blocks(&self, asset: &TransactionId) -> Result<AssetState> {
+        self.state_by_standing(asset, None)
+    }
+
+    /// As [`Self::asset_state`], but fails if the validators cannot read the asset's blocks.
+    #[doc(hidden)]
+    pub fn state_from_blocks(&self, asset: &TransactionId) -> Result<AssetState> {
         if !self.has_registers()? && !self.status_with_protocol()?.rules().has_terms() {
             return Ok(AssetState::default());
         }
         let read = || Ok(Some(self.read_asset(asset)?).filter(|answer| answer.status != 404));
-        let answer = match self.current_if_absent(read) {
-            Ok(Some(answer)) => answer,
-            Err(error) if !error.needs_blocks() && !error.is_store_unavailable() => {
-                return Err(error);
-            }
-            Ok(None) | Err(_) => return self.state_by_standing(asset, None),
+        let Some(answer) = self.current_if_absent(read)? else {
+            return self.state_without_blocks(asset);
         };
         let mut shown: Shown = answer.json()?;
         let mut state = match shown.state.take() {
@@ -138,7 +162,10 @@ impl Client {
             None if shown.class.is_none() || shown.status.is_some() => AssetState::default(),
             None => self.state_by_standing(asset, Some(&shown))?,
         };
-        state.parents_unchecked |= shown.is_unchecked() && self.has_registers()?;
+        if shown.status.is_none() && shown.is("statement") && state.withdrawn_by.is_none() {
+            state.retired |= shown.is_gone();
+        }
+        state.parents_unchecked |= shown.is_unchecked(&state) && self.has_registers()?;
         Ok(state)
     }
 
@@ -331,7 +358,8 @@ mod tests {
             (r#""parents":["a"]"#, true),
             (r#""kind":"statement","class":{}"#, true),
             (r#""parents":["a"],"status":"in_force""#, false),
-            (r#""kind":"asset","class":{}"#, false),
+            (r#""kind":"asset","class":{},"holders_complete":false"#, false),
+            (r#""kind":"asset","holders_complete":true"#, true),
         ] {
             let shown = format!(r#"{{"state":{state},{fields}}}"#);
             let stub = Stub::start(vec![(200, &status), (200, &shown)]);

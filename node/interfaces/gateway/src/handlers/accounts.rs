@@ -47,6 +47,7 @@ pub(crate) fn erase_name(call: &Call<'_>) -> Answer {
 
 pub(crate) fn balances(call: &Call<'_>) -> Answer {
     let page = call.ledger.balances(&call.account()?, call.current_query()?)?;
+    let mut has_lookup_failed = false;
     let item = |entry: &BalanceEntry| {
         let amounts = entry.balance.amounts;
         let scale = entry.decimals;
@@ -59,7 +60,8 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
             .optional_text("joint", unless_zero(amounts.joint))
             .flag("frozen", entry.frozen_by.is_some())
             .flag("expired", has_passed(entry.expires_ms));
-        let status = Some(status_of(call, entry)?).filter(|status| *status != AssetStatus::InForce);
+        let status = status_of(call, entry, &mut has_lookup_failed)?;
+        let status = Some(status).filter(|status| *status != AssetStatus::InForce);
         Ok(status.into_iter().fold(balance, Object::status))
     };
     let items = page.items.iter().map(item).collect::<Result<_, Rejection>>()?;
@@ -67,19 +69,32 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
 }
 
 /// A shard that has only vouchers of an asset does not know what it was made from. A balance from a pruned node's
-/// state, or from an earlier release, has no status.
-fn status_of(call: &Call<'_>, entry: &BalanceEntry) -> Result<AssetStatus, Rejection> {
+/// state, or from an earlier release, has no status. A balance needs no block, so after one failure a page asks for none.
+fn status_of(
+    call: &Call<'_>,
+    entry: &BalanceEntry,
+    has_lookup_failed: &mut bool,
+) -> Result<AssetStatus, Rejection> {
     let is_present = !call.parameters.has("until");
+    let has_shards = call.ledger.all().len() > 1;
+    let by_entry =
+        if has_passed(entry.expires_ms) { AssetStatus::Expired } else { AssetStatus::Unchecked };
     match entry.status {
-        Some(AssetStatus::InForce) if is_present && call.ledger.all().len() > 1 => {}
+        Some(AssetStatus::InForce) if is_present && has_shards => {}
         Some(status) => return Ok(status),
         None if entry.frozen_by.is_some() => return Ok(AssetStatus::Frozen),
         None if is_present => {}
-        None if has_passed(entry.expires_ms) => return Ok(AssetStatus::Expired),
-        None => return Ok(AssetStatus::Unchecked),
+        None => return Ok(by_entry),
     }
     let asset = &entry.balance.asset_id;
-    let mut state = call.ledger.home(asset)?.asset_state(asset)?;
+    let home = call.ledger.home(asset)?;
+    let lookup = (!*has_lookup_failed).then(|| home.state_from_blocks(asset));
+    *has_lookup_failed |= matches!(&lookup, Some(Err(error)) if !error.needs_blocks());
+    let mut state = match lookup {
+        Some(Ok(state)) => state,
+        _ if has_shards => home.state_without_blocks(asset)?,
+        _ => return Ok(by_entry),
+    };
     // The account has shares, whatever has become of those at home.
     (state.withdrawn_by, state.retired) = (None, false);
     Ok(state.status(cairn_base::clock::unix_ms()))
