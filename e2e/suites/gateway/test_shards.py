@@ -26,6 +26,7 @@ from gateways import (
     wait_until_ready,
 )
 from sharded import ShardedLedger, ShardedReplica
+from stand_ins import WithDamagedBlocks, serve
 
 FAR = "2999-01-01T00:00:00Z"
 POWERS = {"account": "court", "may": ["freeze", "reassign", "withdraw"]}
@@ -136,6 +137,18 @@ class Shards(unittest.TestCase):
 
     def class_version(self, name: str, shard: int) -> Json:
         return request(self.ledger.ports[shard], "GET", f"/api/v2/classes/{name}").json.get("version")
+
+    def test_balances_need_no_block_to_find_an_asset(self) -> None:
+        for _ in range(3):
+            self.create("collector", 5, 0)
+        with ExitStack() as stack:
+            damaged, shards = serve(stack, WithDamagedBlocks, BASE_PORT + 26), scratch(stack) / "shards.json"
+            shards.write_text(self.ledger.list.read_text().replace(f"http://127.0.0.1:{BASE_PORT}", damaged))
+            replica = ShardedReplica(stack, self.config, BASE_PORT + 24, shards)
+            wait_until_ready(replica.port + 1)
+            balances = Caller(replica.port).get("accounts/collector/balances")["items"]
+        self.assertEqual([(row["amount"], row["status"]) for row in balances], [("5", "unchecked")] * 3)
+        self.assertEqual(WithDamagedBlocks.reads, 1)
 
     def test_a_refund_in_a_list_counts_on_the_shard_of_its_payment(self) -> None:
         asset, other = self.create("buyer", 100, 0), self.create("seller", 5, 1)

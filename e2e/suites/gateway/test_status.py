@@ -1,16 +1,14 @@
 """One status for assets and attestations, provenance, recalls, and who may receive."""
 
 import json
-import re
-import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime, timedelta
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import urlopen
 
 from gateways import BASE_PORT, Caller, Json, Replica, request, run, wait_until_ready
+from stand_ins import WithDamagedBlocks, WithoutStatuses, serve
 from test_registers import Base
 
 AUTHORITY = {"account": "agency", "may": ["freeze", "withdraw"]}
@@ -18,45 +16,6 @@ AUTHORITY = {"account": "agency", "may": ["freeze", "withdraw"]}
 
 def in_seconds(seconds: int) -> str:
     return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat(timespec="seconds")
-
-
-ASSET = re.compile(r"/api/v2/assets/[0-9a-f]{64}(\?.*)?")
-
-
-class WithoutStatuses(BaseHTTPRequestHandler):
-    """A stand-in for a validator of 0.3.0, in front of a real one."""
-
-    def do_GET(self) -> None:
-        answer = request(BASE_PORT, "GET", self.path)
-        body = answer.json
-        if "/balances" in self.path:
-            for balance in body["items"]:
-                del balance["status"]
-        if ASSET.fullmatch(self.path):
-            status = body.pop("status", None)
-            if status == "retired":
-                del body["state"]
-        self.respond(answer.status, body, answer.headers.get("cairn-height", "0"))
-
-    def respond(self, status: int, body: Json, height: str = "0") -> None:
-        self.send_response(status)
-        self.send_header("cairn-height", height)
-        self.end_headers()
-        self.wfile.write(json.dumps(body).encode())
-
-    def log_message(self, *_: object, **__: object) -> None:
-        pass
-
-
-class WithDamagedBlocks(WithoutStatuses):
-    reads = 0
-
-    def do_GET(self) -> None:
-        if not ASSET.fullmatch(self.path):
-            super().do_GET()
-            return
-        WithDamagedBlocks.reads += 1
-        self.respond(503, {"status": 503, "code": "BLOCK_DAMAGED", "detail": "block 3 is damaged"})
 
 
 class Lots(Base):
@@ -140,10 +99,7 @@ class Status(Lots):
     @contextmanager
     def gateway_of(self, stand_in: type[WithoutStatuses]) -> Iterator[Caller]:
         with ExitStack() as stack:
-            earlier = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", BASE_PORT + 22), stand_in))
-            threading.Thread(target=earlier.serve_forever).start()
-            stack.callback(earlier.shutdown)
-            replica = Replica(stack, self.config, BASE_PORT + 20, f"http://127.0.0.1:{earlier.server_port}")
+            replica = Replica(stack, self.config, BASE_PORT + 20, serve(stack, stand_in, BASE_PORT + 22))
             wait_until_ready(replica.port + 1)
             yield Caller(replica.port)
 

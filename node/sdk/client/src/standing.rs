@@ -56,12 +56,15 @@ impl Shown {
     }
 
     /// A validator that gives no status overlooks withdrawn ancestors, other shards, and the expiry of an attestation.
-    /// Nor does it tell retired shares from moved ones.
-    fn is_unchecked(&self, state: &AssetState) -> bool {
+    fn is_unchecked(&self) -> bool {
         let may_expire = self.class.is_some() && self.is("statement");
-        let may_be_retired =
-            self.is("asset") && self.is_gone() && state.withdrawn_by.is_none() && !state.deleted;
-        self.status.is_none() && (may_expire || may_be_retired || !self.parents.is_empty())
+        self.status.is_none() && (may_expire || !self.parents.is_empty())
+    }
+
+    /// A validator that gives no status does not tell retired shares from moved ones. Both precede registers.
+    fn may_be_retired(&self, state: &AssetState) -> bool {
+        let has_ended = state.withdrawn_by.is_some() || state.deleted;
+        self.status.is_none() && self.is("asset") && self.is_gone() && !has_ended
     }
 
     /// The last transaction, if it has withdrawn all that was left.
@@ -165,7 +168,8 @@ impl Client {
         if shown.status.is_none() && shown.is("statement") && state.withdrawn_by.is_none() {
             state.retired |= shown.is_gone();
         }
-        state.parents_unchecked |= shown.is_unchecked(&state) && self.has_registers()?;
+        state.parents_unchecked |=
+            shown.may_be_retired(&state) || shown.is_unchecked() && self.has_registers()?;
         Ok(state)
     }
 
@@ -366,5 +370,13 @@ mod tests {
             let state = client_of(&[&stub]).asset_state(&asset).unwrap();
             assert_eq!(state.parents_unchecked, is_unchecked, "{fields}");
         }
+    }
+
+    #[test]
+    fn an_asset_may_be_retired_on_a_chain_without_registers() {
+        let (status, asset) = (status_of(3, true), "1".repeat(64).parse().unwrap());
+        let shown = r#"{"kind":"asset","holders_complete":true}"#;
+        let stub = Stub::start(vec![(200, &status), (200, shown), (200, &status)]);
+        assert!(client_of(&[&stub]).asset_state(&asset).unwrap().parents_unchecked);
     }
 }

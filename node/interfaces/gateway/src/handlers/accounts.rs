@@ -60,44 +60,41 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
             .optional_text("joint", unless_zero(amounts.joint))
             .flag("frozen", entry.frozen_by.is_some())
             .flag("expired", has_passed(entry.expires_ms));
-        let status = status_of(call, entry, &mut has_lookup_failed)?;
+        let status = status_of(call, entry, &mut has_lookup_failed);
         let status = Some(status).filter(|status| *status != AssetStatus::InForce);
-        Ok(status.into_iter().fold(balance, Object::status))
+        status.into_iter().fold(balance, Object::status)
     };
-    let items = page.items.iter().map(item).collect::<Result<_, Rejection>>()?;
+    let items = page.items.iter().map(item).collect();
     Ok(Reply::page(items, page.next_cursor))
 }
 
 /// A shard that has only vouchers of an asset does not know what it was made from. A balance from a pruned node's
 /// state, or from an earlier release, has no status. A balance needs no block, so after one failure a page asks for none.
-fn status_of(
-    call: &Call<'_>,
-    entry: &BalanceEntry,
-    has_lookup_failed: &mut bool,
-) -> Result<AssetStatus, Rejection> {
+fn status_of(call: &Call<'_>, entry: &BalanceEntry, has_lookup_failed: &mut bool) -> AssetStatus {
     let is_present = !call.parameters.has("until");
     let has_shards = call.ledger.all().len() > 1;
     let by_entry =
         if has_passed(entry.expires_ms) { AssetStatus::Expired } else { AssetStatus::Unchecked };
     match entry.status {
         Some(AssetStatus::InForce) if is_present && has_shards => {}
-        Some(status) => return Ok(status),
-        None if entry.frozen_by.is_some() => return Ok(AssetStatus::Frozen),
+        Some(status) => return status,
+        None if entry.frozen_by.is_some() => return AssetStatus::Frozen,
         None if is_present => {}
-        None => return Ok(by_entry),
+        None => return by_entry,
+    }
+    if *has_lookup_failed {
+        return by_entry;
     }
     let asset = &entry.balance.asset_id;
-    let home = call.ledger.home(asset)?;
-    let lookup = (!*has_lookup_failed).then(|| home.state_from_blocks(asset));
-    *has_lookup_failed |= matches!(&lookup, Some(Err(error)) if !error.needs_blocks());
-    let mut state = match lookup {
-        Some(Ok(state)) => state,
-        _ if has_shards => home.state_without_blocks(asset)?,
-        _ => return Ok(by_entry),
-    };
+    let lookup = call.ledger.home(asset).and_then(|home| match home.state_from_blocks(asset) {
+        Err(error) if has_shards && error.needs_blocks() => home.state_without_blocks(asset),
+        state => state,
+    });
+    *has_lookup_failed = lookup.as_ref().is_err_and(|error| !error.needs_blocks());
+    let Ok(mut state) = lookup else { return by_entry };
     // The account has shares, whatever has become of those at home.
     (state.withdrawn_by, state.retired) = (None, false);
-    Ok(state.status(cairn_base::clock::unix_ms()))
+    state.status(cairn_base::clock::unix_ms())
 }
 
 pub(crate) fn statement(call: &Call<'_>) -> Answer {

@@ -1,0 +1,56 @@
+"""Stand-ins for validators, in front of the real one on BASE_PORT."""
+
+import json
+import re
+import threading
+from contextlib import ExitStack
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from gateways import BASE_PORT, Json, request
+
+ASSET = re.compile(r"/api/v2/assets/[0-9a-f]{64}(\?.*)?")
+
+
+class WithoutStatuses(BaseHTTPRequestHandler):
+    """A validator of 0.3.0."""
+
+    def do_GET(self) -> None:
+        answer = request(BASE_PORT, "GET", self.path)
+        body = answer.json
+        if "/balances" in self.path:
+            for balance in body["items"]:
+                del balance["status"]
+        if ASSET.fullmatch(self.path):
+            status = body.pop("status", None)
+            if status == "retired":
+                del body["state"]
+        self.respond(answer.status, body, answer.headers.get("cairn-height", "0"))
+
+    def respond(self, status: int, body: Json, height: str = "0") -> None:
+        self.send_response(status)
+        self.send_header("cairn-height", height)
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+    def log_message(self, *_: object, **__: object) -> None:
+        pass
+
+
+class WithDamagedBlocks(WithoutStatuses):
+    reads = 0
+
+    def do_GET(self) -> None:
+        if not ASSET.fullmatch(self.path) and "/history" not in self.path:
+            super().do_GET()
+            return
+        WithDamagedBlocks.reads += 1
+        self.respond(503, {"status": 503, "code": "BLOCK_DAMAGED", "detail": "block 3 is damaged"})
+
+
+def serve(stack: ExitStack, stand_in: type[WithoutStatuses], port: int) -> str:
+    """Returns its URL."""
+    WithDamagedBlocks.reads = 0
+    server = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", port), stand_in))
+    threading.Thread(target=server.serve_forever).start()
+    stack.callback(server.shutdown)
+    return f"http://127.0.0.1:{port}"
