@@ -44,6 +44,7 @@ class Process:
 
     def start(self) -> None:
         with self.log.open("a") as log:
+            self.log_offset = log.tell()
             self.child = subprocess.Popen(self.command, stdout=log, stderr=log, env=ENVIRONMENT)
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> int:
@@ -52,7 +53,12 @@ class Process:
         return self.child.wait()
 
     def wait_for(self, text: str) -> None:
-        until(f"{self.log} has {text}", lambda: text in self.log.read_text() or self.child.poll() is not None)
+        """Ignores what earlier processes wrote to the same log."""
+
+        def is_logged() -> bool:
+            return text.encode() in self.log.read_bytes()[self.log_offset :]
+
+        until(f"{self.log} has {text}", lambda: is_logged() or self.child.poll() is not None)
         assert self.child.poll() is None, self.log.read_text()
 
 
