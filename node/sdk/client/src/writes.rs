@@ -44,6 +44,10 @@ use crate::{
 /// The transaction of each step of a request.
 pub(crate) type Outcome = Result<Vec<Sent>>;
 
+/// Receives the outcomes of a call, in the order of its requests.
+#[doc(hidden)]
+pub type Done = Box<dyn FnOnce(Vec<Result<Vec<Sent>>>) + Send>;
+
 /// For so long after its start, the transactions of a group or of a request with an end can be committed, in milliseconds.
 pub const SIGNED_FOR_MS: u64 = 120_000;
 
@@ -109,6 +113,23 @@ impl Client {
     /// the others. The calls of all threads that have an account in common share requests and blocks.
     pub fn write_each(&self, requests: Vec<WriteRequest>) -> Vec<Result<Vec<Sent>>> {
         self.write_all(requests, None)
+    }
+
+    /// The same without waiting. It returns at once, and calls `done` once with the outcomes, also after a panic. `done`
+    /// may run on a thread of the client, so it must not block.
+    #[doc(hidden)]
+    pub fn submit_each(&self, requests: Vec<WriteRequest>, done: Done) {
+        let client = self.clone();
+        std::thread::spawn(move || {
+            let count = requests.len();
+            let write = std::panic::AssertUnwindSafe(|| client.write_each(requests));
+            let panicked =
+                |_| Err(Error::from(PaymentError::Panicked).leaves_unknown(<_>::default()));
+            done(
+                std::panic::catch_unwind(write)
+                    .unwrap_or_else(|_| (0..count).map(panicked).collect()),
+            );
+        });
     }
 
     /// With `lone_keys`, the requests are lone transfers of these keys. Their steps have only copies with other entropy,

@@ -113,6 +113,9 @@ pub enum PaymentError {
     /// The caller no longer waits for the request.
     #[error("the request has ended, and nothing was written")]
     RequestEnded,
+    /// A signer, an observer or the library has panicked during this write.
+    #[error("the program has panicked during this write")]
+    Panicked,
     /// This transaction has made the payment that was to be prepared.
     #[error("this payment is committed already: transaction {0}")]
     AlreadyCommitted(TransactionId),
