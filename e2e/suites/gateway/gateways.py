@@ -25,8 +25,8 @@ ENVIRONMENT["CAIRN_PROFILE"] = os.devnull
 OPEN = 'api.anonymous = ["read", "write"]\n'
 
 
-def run(*arguments: object) -> subprocess.CompletedProcess[str]:
-    command = [CAIRN, *map(str, arguments)]
+def run(*arguments: object, cairn: str = CAIRN) -> subprocess.CompletedProcess[str]:
+    command = [cairn, *map(str, arguments)]
     return subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT, timeout=120, check=False)
 
 
@@ -40,8 +40,8 @@ def scratch(stack: ExitStack) -> Path:
 class Process:
     """A `cairn` that can be started again, and ends with the stack."""
 
-    def __init__(self, stack: ExitStack, log: Path, *arguments: object) -> None:
-        self.log, self.command = log, [CAIRN, *map(str, arguments)]
+    def __init__(self, stack: ExitStack, log: Path, *arguments: object, cairn: str = CAIRN) -> None:
+        self.log, self.command = log, [cairn, *map(str, arguments)]
         self.start()
         stack.callback(self.stop)
 
@@ -68,14 +68,16 @@ class Process:
 class Ledger:
     """Validators, each a child of this process."""
 
-    def __init__(self, stack: ExitStack, port: int, validators: int) -> None:
+    def __init__(self, stack: ExitStack, port: int, validators: int, cairn: str = CAIRN) -> None:
         self.folder, self.ports = scratch(stack), [port + 10 * at for at in range(validators)]
         flags = [f"--data-dir={self.folder}", f"--base-port={port}", f"--validators={validators}"]
-        founder = Process(stack, self.folder / "dev.log", "dev", *flags)
+        founder = Process(stack, self.folder / "dev.log", "dev", *flags, cairn=cairn)
         founder.wait_for("\nready\n")
         founder.stop()
         homes = [self.folder / f"validator-{at}" for at in range(validators)]
-        self.validators = [Process(stack, it / "node.log", "node", f"--config={it}/cairn.toml") for it in homes]
+        self.validators = [
+            Process(stack, it / "node.log", "node", f"--config={it}/cairn.toml", cairn=cairn) for it in homes
+        ]
         self.urls = ",".join(f"http://127.0.0.1:{it}" for it in self.ports)
         for it in self.ports:
             wait_until_ready(it + 2)
@@ -84,9 +86,9 @@ class Ledger:
 class Replica(Process):
     """A gateway on `port`, with its admin port after it."""
 
-    def __init__(self, stack: ExitStack, config: Path, port: int, urls: str) -> None:
+    def __init__(self, stack: ExitStack, config: Path, port: int, urls: str, cairn: str = CAIRN) -> None:
         flags = [f"--listen=127.0.0.1:{port}", f"--admin=127.0.0.1:{port + 1}", f"--url={urls}"]
-        super().__init__(stack, config.with_name(f"{port}.log"), "gateway", f"--config={config}", *flags)
+        super().__init__(stack, config.with_name(f"{port}.log"), "gateway", f"--config={config}", *flags, cairn=cairn)
         self.port = port
         self.wait_for("the gateway listens")
 

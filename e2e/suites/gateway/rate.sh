@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures the rate of one gateway with real validators, on 60 ports from BASE_PORT on.
+# Measures the rates of one gateway with real validators, on 60 ports from BASE_PORT on.
 # Usage: rate.sh PATH/TO/cairn [--help]
 set -euo pipefail
 CAIRN=$(realpath "$1")

@@ -1,4 +1,4 @@
-"""Work that applications give a gateway, and what it costs the validators. `rate.py` prints that, and tests limit it."""
+"""Work that applications give a gateway, and what it costs the validators. Tests limit that cost."""
 
 import time
 from collections.abc import Callable
@@ -46,7 +46,6 @@ def write_each(api: Caller, route: str, bodies: list[Json]) -> None:
 
 
 def pay_each(api: Caller, transfers: list[Json]) -> None:
-    """Uses no list, so that it also prepares a measurement of an earlier release."""
     with ThreadPoolExecutor(64) as pool:
         list(pool.map(lambda body: api.post("transfers", body), transfers))
 
