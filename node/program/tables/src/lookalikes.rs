@@ -1,7 +1,8 @@
 //! Finds the rows that an earlier import has written in another form, because its flags or columns were different.
 //!
 //! A row resembles an asset if no field of both differs, and more than half of the values of the smaller one are in
-//! the other, under any name. A cell has each value that some flag makes of it.
+//! the other, under any name. A cell has each value that some flag makes of it. A single value under another
+//! name is chance, unless the column is known to be renamed.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -10,6 +11,7 @@ use cairn_ledger::json::{self, Strictness, Value};
 
 use crate::{
     cells::{Cell, Origin},
+    columns::Column,
     currencies,
     days::{DateOrder, DateStyle, Years},
     json::Json,
@@ -22,12 +24,15 @@ const OWNER: &str = "\0owner";
 const AMOUNT: &str = "\0amount";
 
 /// The rows that the ledger lacks in their present form.
-#[derive(Default)]
 pub struct Lookalikes {
     rows: HashMap<u64, Vec<RowField>>,
     by_value: HashMap<String, BTreeSet<u64>>,
     /// How many rows have each path.
     paths: HashMap<String, usize>,
+    /// The paths that the columns have without `--field`.
+    headings: BTreeSet<String>,
+    /// Whether the assets have the class of the rows.
+    is_one_class: bool,
 }
 
 /// An asset of the ledger.
@@ -59,7 +64,8 @@ impl Imported {
         self.fields.iter().filter_map(|(path, value)| Some((path, value.as_ref()?)))
     }
 
-    fn resembles(&self, row: &[RowField]) -> bool {
+    /// `may_be_renamed` says whether a field of the asset can be a column of the row under another name.
+    fn resembles(&self, row: &[RowField], may_be_renamed: bool) -> bool {
         let mut unmatched = Vec::from_iter(row);
         let mut elsewhere = Vec::new();
         for (path, value) in self.values() {
@@ -77,7 +83,7 @@ impl Imported {
         }
         let shared = row.len() - unmatched.len();
         let own = self.values().count();
-        let is_chance = by_name == 0 && shared == 1 && own + row.len() > 2;
+        let is_chance = by_name == 0 && shared == 1 && (own + row.len() > 2 || !may_be_renamed);
         // With the same fields, a sealed value is the likely difference.
         let has_path = |(path, _): &(String, _)| row.iter().any(|field| field.path == *path);
         let has_other_secret = own < self.fields.len()
@@ -90,6 +96,17 @@ impl Imported {
 }
 
 impl Lookalikes {
+    /// No rows yet, of a table with these columns. `is_one_class` says that all assets have the class of the rows.
+    pub fn new(columns: &[Column], is_one_class: bool) -> Self {
+        Self {
+            rows: HashMap::new(),
+            by_value: HashMap::new(),
+            paths: HashMap::new(),
+            headings: columns.iter().map(|column| format!(".{}", column.name)).collect(),
+            is_one_class,
+        }
+    }
+
     /// Adds a row. `owner` is the value of its column of owners, in one spelling for each owner.
     pub fn add(&mut self, asset: &Asset, owner: Option<&str>) {
         let written = HashMap::<_, _>::from_iter(leaves(&asset.written));
@@ -134,7 +151,9 @@ impl Lookalikes {
                 _ => {}
             }
         }
-        rarest?.1.iter().copied().find(|row| asset.resembles(&self.rows[row]))
+        let may_be_renamed =
+            self.is_one_class || asset.values().any(|(path, _)| self.headings.contains(path));
+        rarest?.1.iter().copied().find(|row| asset.resembles(&self.rows[row], may_be_renamed))
     }
 
     /// Removes a row that has found its asset.

@@ -16,6 +16,7 @@ fn a_register_keeps_its_acts_its_counts_and_its_values() {
     an_amount_is_also_a_decimal_string_and_never_negative(&market);
     the_download_of_a_class_is_imported_unchanged(&market);
     other_columns_or_flags_import_no_row_again(&market);
+    other_flags_bring_no_erased_row_back(&market);
 }
 
 fn a_repetition_never_undoes_an_act_of_the_authority(market: &Market) {
@@ -175,4 +176,31 @@ fn other_columns_or_flags_import_no_row_again(market: &Market) {
         assert!(market.list(&import).iter().all(|row| row["resubmitted"] == true));
     }
     assert_eq!(market.run("query assets --class meter --count")["count"], 4);
+}
+
+fn other_flags_bring_no_erased_row_back(market: &Market) {
+    market.run("class create guest --erasable-by issuer");
+    let import = "asset import guests.csv --class guest";
+    let renamed = format!("{import} --field name=person");
+    let erase = |row: &serde_json::Value| {
+        market.says(&format!("erase --asset {} --yes --wait-confirmed", text(row, "id")))
+    };
+    let erased = "row 2: an asset that you have issued was erased";
+
+    market.write("guests.csv", "name,room\nAnn,1\n");
+    erase(&market.run(import));
+    market.refuses(&renamed, erased);
+    assert_eq!(market.run(import)["resubmitted"], true);
+
+    market.write("guests.csv", "name,room\nBen,2\nCleo,3\n");
+    erase(&market.list(&format!("{import} --again 2-3"))[0]);
+    market.refuses(&format!("{renamed} --skip-changed"), erased);
+    assert_eq!(market.run(&format!("{renamed} --skip-changed --skip 2"))["status"], "skipped");
+
+    // Another file, and then the same one without the erased row and with a new one.
+    for file in ["name,room\nDora,4\n", "name,room\nCleo,3\nEmil,5\n"] {
+        market.write("guests.csv", file);
+        assert!(market.list(import).iter().all(|row| row["status"] == "committed"));
+    }
+    assert_eq!(market.run("query assets --class guest --count")["count"], 5);
 }

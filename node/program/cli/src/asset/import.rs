@@ -237,7 +237,7 @@ fn checked_rows<'p>(
     }
     if let Some(earlier) = earlier {
         let mut faults = Faults::default();
-        earlier.compare(&mut rows, survey, arguments, &mut faults)?;
+        earlier.compare(&mut rows, &plan.columns, survey, arguments, &mut faults)?;
         faults.check(&arguments.file)?;
     }
     Ok(rows)

@@ -4,13 +4,13 @@ use super::plan;
 use crate::{Imported, Lookalikes};
 
 /// The rows of the second file that resemble assets of the first. `|` separates lines.
-fn found(first: (&str, &str), second: (&str, &str)) -> Vec<u64> {
+fn found(first: (&str, &str), second: (&str, &str), is_one_class: bool) -> Vec<u64> {
     let [first, second] = [first, second]
-        .map(|(file, flags)| plan(file.replace('|', "\n").as_bytes(), flags).unwrap().assets);
-    let mut lookalikes = Lookalikes::default();
-    second.iter().for_each(|row| lookalikes.add(row, row.owner.as_deref()));
+        .map(|(file, flags)| plan(file.replace('|', "\n").as_bytes(), flags).unwrap());
+    let mut lookalikes = Lookalikes::new(&second.columns, is_one_class);
+    second.assets.iter().for_each(|row| lookalikes.add(row, row.owner.as_deref()));
     let mut rows = Vec::new();
-    for asset in &first {
+    for asset in &first.assets {
         let data = asset.data.replace(r#""secret""#, r#"{"sealed":"cairn/1"}"#);
         let mut imported = Imported::new(&data, asset.amount.as_deref());
         asset.owner.iter().for_each(|owner| imported.set_owner(owner));
@@ -43,7 +43,7 @@ fn a_row_resembles_its_asset_under_other_flags_and_columns() {
         (("a;n|x;5|x;5", ""), ("a;n;c|x;5;p|x;5;q|x;5;r", "")),
     ];
     for (first, second) in table {
-        assert_eq!(found(first, second), [2, 3], "{first:?} {second:?}");
+        assert_eq!(found(first, second, false), [2, 3], "{first:?} {second:?}");
     }
 }
 
@@ -61,6 +61,15 @@ fn further_rows_of_the_same_kind_resemble_nothing() {
         (("tag;room|T-1;Hall", ""), ("person;room|Ann;Hall", "")),
     ];
     for (first, second) in table {
-        assert_eq!(found(first, second), [0; 0], "{first:?} {second:?}");
+        assert_eq!(found(first, second, true), [0; 0], "{first:?} {second:?}");
     }
+}
+
+#[test]
+fn a_row_of_one_column_resembles_only_that_column() {
+    let (seats, lockers) = (("seat|1|2", "--header 1"), ("locker|1|2", "--header 1"));
+    let renamed = (seats.0, "--header 1 --field seat=place");
+    assert_eq!(found(seats, lockers, false), [0; 0]);
+    assert_eq!(found(seats, renamed, false), [2, 3]);
+    assert_eq!(found(renamed, seats, true), [2, 3]);
 }

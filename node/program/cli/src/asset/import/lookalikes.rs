@@ -1,11 +1,12 @@
 //! Stops at the rows that an earlier import has written with other flags or columns. Their transactions differ, so they
-//! are compared with the issuer's assets that no row accounts for.
+//! are compared with the issuer's assets that no row accounts for. An erased asset has nothing to compare, so the other
+//! assets say whether it may be of this file.
 
 use std::{collections::HashSet, iter::Peekable};
 
 use cairn_base::exit::Failure;
-use cairn_client::{ErrorCode, Query, Result as Answer, api::Asset};
-use cairn_tables::{Imported, Lookalikes};
+use cairn_client::{ErrorCode, Height, Query, Result as Answer, TransactionId, api::Asset};
+use cairn_tables::{Column, Imported, Lookalikes};
 
 use super::{
     Arguments,
@@ -22,6 +23,32 @@ const SKIPPED: &str = "it resembles this asset, and is not written again";
 
 /// The issuer's assets, in the class of the import if it has one.
 pub(super) struct EarlierAssets(Peekable<Box<dyn Iterator<Item = Answer<Asset>>>>);
+
+/// The erased assets that no row accounts for.
+#[derive(Default)]
+struct ErasedAssets {
+    last: Option<TransactionId>,
+    /// The issuer's last block so far.
+    block: Option<Height>,
+    /// Whether all its assets in that block are such, and were erased on request. Retention ends every import so.
+    fill_block: bool,
+}
+
+impl ErasedAssets {
+    /// Takes each asset of the issuer, oldest first.
+    fn note(&mut self, asset: &Asset, is_accounted: bool) {
+        let erasure = asset.erased.as_ref().filter(|_| !is_accounted);
+        self.last = erasure.map(|_| asset.id).or(self.last);
+        let is_first = self.block.replace(asset.created.height) != Some(asset.created.height);
+        self.fill_block = (is_first || self.fill_block)
+            && erasure.is_some_and(|erasure| erasure.ground.as_deref() != Some("retention"));
+    }
+
+    /// One that may be a row: the file was imported in another form, or nothing is left of the last import to tell.
+    fn suspect(&self, has_lookalikes: bool) -> Option<TransactionId> {
+        self.last.filter(|_| has_lookalikes || self.fill_block)
+    }
+}
 
 impl EarlierAssets {
     /// `None` if there are none. The list ends before the rows are looked up, so the assets that a simultaneous run
@@ -41,10 +68,12 @@ impl EarlierAssets {
         Ok(has_any.then_some(Self(assets)))
     }
 
-    /// Adds a fault for each new row that resembles one of them, or with `--skip-changed` marks it as skipped.
+    /// Adds a fault for each new row that resembles one of them, or with `--skip-changed` marks it as skipped. Adds
+    /// one for all other new rows if an erased asset may be among them.
     pub(super) fn compare(
         self,
         rows: &mut [Surveyed<'_>],
+        columns: &[Column],
         survey: &Survey<'_>,
         arguments: &Arguments,
         faults: &mut Faults,
@@ -57,18 +86,20 @@ impl EarlierAssets {
         if new.is_empty() {
             return Ok(());
         }
-        let mut lookalikes = Lookalikes::default();
+        // A unique field finds the asset of a row without a search, and after an erasure.
+        let has_unique_field = survey.class.is_some_and(|class| !class.rules.unique.is_empty());
+        let mut lookalikes = Lookalikes::new(columns, survey.class.is_some());
         for draft in &new {
             lookalikes.add(draft.asset, draft.owner().as_deref());
         }
         let progress = Progress::counted("comparing", "assets");
         let mut found = Vec::new();
+        let mut erased = ErasedAssets::default();
         for (count, asset) in (1..).zip(self.0) {
             progress.at(count);
             let asset = match asset {
                 Err(error) if error.code() == Some(&ErrorCode::SearchOff) => {
-                    // A unique field finds the asset of a row without a search.
-                    if survey.class.is_none_or(|class| class.rules.unique.is_empty()) {
+                    if !has_unique_field {
                         let why = format!(
                             "this node has no search index, which shows whether the row was imported in another \
                              form: give the --url of a node that has one, or {REMEDY}"
@@ -79,6 +110,7 @@ impl EarlierAssets {
                 }
                 asset => asset.map_err(failure)?,
             };
+            erased.note(&asset, accounted.contains(&asset.id));
             if !accounted.contains(&asset.id)
                 && let Some(row) = row_of(&asset, &lookalikes, survey, arguments)?
             {
@@ -91,15 +123,23 @@ impl EarlierAssets {
         }
         progress.done();
         found.sort_unstable_by_key(|(row, _)| *row);
+        let position = |row: u64| found.binary_search_by_key(&row, |(row, _)| *row).ok();
+        if let Some(id) = erased.suspect(!found.is_empty()).filter(|_| !has_unique_field) {
+            let why = format!(
+                "an asset that you have issued was erased, such as {id}, and other flags or columns may have made it \
+                 of the row: leave out the rows that were erased, and for the others {REMEDY}"
+            );
+            let others =
+                new.iter().map(|draft| draft.asset.row).filter(|row| position(*row).is_none());
+            others.for_each(|row| faults.add(row, why.clone()));
+        }
         let Some((_, first)) = found.first() else { return Ok(()) };
         let why = format!(
             "an asset that you have issued has the same values, such as {first}, so other flags or columns may have \
              imported the row: --skip-changed imports only the other rows, {REMEDY}"
         );
         for (draft, existing) in rows {
-            let Ok(at) = found.binary_search_by_key(&draft.asset.row, |(row, _)| *row) else {
-                continue;
-            };
+            let Some(at) = position(draft.asset.row) else { continue };
             if arguments.skip_changed {
                 *existing = Some(Existing::skipped(found[at].1, SKIPPED));
             } else {
