@@ -343,7 +343,7 @@ fn protocol_4_upgrades_and_its_records_then_take_a_new_column() {
     federation.nothing_alarming();
 }
 
-/// The table that the released program has paid is paid in no spelling again.
+/// The table that the released program has paid is paid in no spelling again, nor as a batch.
 fn wages_stay_paid(shell: &Shell) {
     let flags =
         format!("--key keys/bank.key --asset wage --profile profile.toml --url {}", shell.url);
@@ -356,6 +356,10 @@ fn wages_stay_paid(shell: &Shell) {
         let said = shell.fails(1, &words(&format!("asset pay saved.csv {flags}")));
         assert!(said.contains(&format!("--skip {row}")), "{said}");
     }
+    let without_references = wages.lines().map(|line| line.rsplit_once(',').unwrap().0);
+    fs::write(shell.home.join("saved.csv"), Vec::from_iter(without_references).join("\n")).unwrap();
+    let said = shell.fails(1, &words(&format!("asset pay saved.csv --batch wages {flags}")));
+    assert!(said.contains("rows 2-4: you have last paid"), "{said}");
 }
 
 /// Starts the federation of an archive, which has its transactions, answers and proofs.

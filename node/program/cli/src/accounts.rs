@@ -105,7 +105,8 @@ pub(super) fn balance(
 
     let mut sheet = Sheet::new(&client, context, &BALANCE_HEAD);
     let pages = || balances(&client, &owner, query.clone().as_of(cutoff.as_of));
-    sheet.add(pages, |sheet, entry: &BalanceEntry| {
+    let asset_of = |entry: &BalanceEntry| Some(entry.balance.asset_id);
+    sheet.add(pages, asset_of, |sheet, entry: &BalanceEntry| {
         let balance = &entry.balance;
         note_stop(entry, &balance.asset_id, when);
         let name = sheet.asset_name(&balance.asset_id, balance.home)?;
@@ -146,6 +147,7 @@ pub(super) fn holders(arguments: &AssetArguments, context: &Context) -> Result<P
     let mut owners = BTreeSet::new();
     sheet.add(
         || client.library().holders(&supply.asset_id, query.clone()),
+        |_| None,
         |_, holding| {
             arguments.when.add_owners(&mut owners, holding);
             Ok((

@@ -1,17 +1,20 @@
 //! Idempotency keys: a call that is repeated finds the transaction of its first run.
 
+use std::collections::HashMap;
+
 use cairn_base::clock;
 use cairn_ledger::{
     idempotency::IdempotencyKey,
     ids::Hash,
     json::{self, Strictness},
+    transaction,
 };
 use cairn_seal::{Sealed, in_clear};
 
 use crate::{
     Client, Difference, Error, Fault, Height, Notice, Parsed, PaymentError, Protection, PublicKey,
-    Result, SealingError, Sent, Signed, SigningKey, erased::erased_in, http::Response,
-    sending::signed_transaction, terms::repeatable,
+    Result, SealingError, Sent, Signed, SigningKey, TransactionId, Transfer, erased::erased_in,
+    http::Response, sending::signed_transaction, terms::repeatable, transfer::payment::Payment,
 };
 
 /// The key for a text, if there is one. Fails on a ledger that takes no writes.
@@ -48,6 +51,57 @@ impl Client {
     /// Whether a committed transaction has the idempotency key with this text.
     pub(crate) fn has_used(&self, payer: PublicKey, text: &str) -> Result<bool> {
         Ok(Earlier::find(self, &IdempotencyKey::of_text(payer, text), Height(0))?.is_some())
+    }
+}
+
+#[doc(hidden)]
+impl Client {
+    /// Those of these committed transactions that few requests can read, with their ids and signatures checked. The
+    /// caller reads the others one by one: they are erased or pruned, or the client is certified.
+    pub fn signed_transactions(&self, ids: &[TransactionId]) -> HashMap<TransactionId, Parsed> {
+        let read = self.transactions_in_bulk(ids).into_values().collect();
+        let signed = transaction::admit(read).into_iter().flatten();
+        signed.map(|transaction| (transaction.id(), Parsed::clone(&transaction))).collect()
+    }
+
+    /// Whether this ledger has committed a transfer under its idempotency key. It sends nothing. If `read`, a result of
+    /// [`Client::signed_transactions`], has that key, the key is not looked up.
+    ///
+    /// # Errors
+    /// [`PaymentError::IdempotencyKeyUsed`] if another payment has the key.
+    pub fn has_committed(
+        &self,
+        transfer: &Transfer,
+        keys: &[&SigningKey],
+        read: Option<&Parsed>,
+    ) -> Result<bool> {
+        let payment = Payment::by(transfer, self, keys)?;
+        let payer = keys.first().copied();
+        let has_key = |transaction: &&Parsed| {
+            payment.keys_that_may_be_used().any(|key| transaction.idempotency_key() == Some(key))
+        };
+        let Some(transaction) = read.filter(has_key).cloned() else {
+            return Ok(payment.earlier(self, Height(0), payer)?.is_some());
+        };
+        let sent = Sent {
+            id: transaction.id(),
+            asset: transaction.asset(),
+            is_committed: true,
+            height: None,
+            index: None,
+            resubmitted: true,
+        };
+        payment.same_as(Earlier { transaction, sent }, self, payer).map(|_| true)
+    }
+}
+
+#[doc(hidden)]
+impl Transfer {
+    /// Writes the SHA-256 of a text as the term `idempotency.request`, which no seal hides and no schema sees.
+    pub fn with_request(self, text: &str) -> Self {
+        let mut transfer = self;
+        transfer.request = Some(text.to_owned());
+        transfer
     }
 }
 

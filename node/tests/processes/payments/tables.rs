@@ -6,9 +6,10 @@ use std::{
     io::{BufRead, BufReader},
 };
 
+use cairn_client::{SigningKey, keys::address_of};
 use serde_json::{Value, json};
 
-use super::Bank;
+use super::{Bank, assert_stops};
 
 impl Bank {
     /// Writes `pay.csv`, in which `@A` to `@D` are the addresses.
@@ -17,6 +18,23 @@ impl Bank {
         let text = names
             .fold(text.to_owned(), |text, (name, key)| text.replace(name, &super::address(key)));
         fs::write(self.shell.home.join("pay.csv"), text).unwrap();
+    }
+
+    /// The requests and the blocks that a command takes. It prints a table.
+    fn cost(&self, line: &str) -> [u64; 2] {
+        let node = &self.federation.nodes[0];
+        let count = || {
+            let (_, page) = node.asks(node.admin, "/metrics").unwrap();
+            let series = page.lines().filter(|it| it.starts_with("cairn_http_requests_total{"));
+            // The client reads the status again as time passes.
+            let series = series.filter(|it| !it.contains("status\","));
+            let requests = series.map(|it| it.rsplit(' ').next().unwrap().parse::<u64>().unwrap());
+            [requests.sum::<u64>(), node.end().unwrap()]
+        };
+        let before = count();
+        self.shell.says(&Vec::from_iter(line.split_whitespace()));
+        let after = count();
+        [after[0] - before[0], after[1] - before[1]]
     }
 }
 
@@ -153,6 +171,72 @@ fn a_table_is_reviewed_and_paid_in_its_own_assets() {
 
     bank.run(&format!("authority freeze --asset {jpy} --key a.key --reason audit")).unwrap();
     stops("recipient,amount\n@D,1\n", "--asset jpy --batch late --dry-run", "jpy is frozen");
+}
+
+#[test]
+fn a_change_to_or_from_a_batch_is_seen_without_search_and_under_a_seal() {
+    let mut bank = Bank::open("pay-sealed", 1);
+    let node = &mut bank.federation.nodes[0];
+    node.stop();
+    let mut command = node.command();
+    node.start_by(command.arg("--search=false"));
+    node.serves();
+    node.commits();
+    bank.run("reader publish --key a.key").unwrap();
+    for seal in ["", "--seal reference --for @A"] {
+        let asset = bank.create(&["@A:9"]);
+        // The references of the two assets differ.
+        let pay = |name: &str, is_batch: bool, new: &str| {
+            let name = format!("{name}{}", seal.len());
+            let mut line = format!("asset pay pay.csv --key a.key --asset {asset} {seal} {new}");
+            if is_batch {
+                bank.write_table("recipient,amount\n@B,1\n");
+                write!(line, " --batch {name}").unwrap();
+            } else {
+                bank.write_table(&format!("recipient,amount,reference\n@B,1,{name}\n"));
+            }
+            bank.run(&line).map(|mut row| row["status"].take())
+        };
+        for (name, status) in [("A-", "paid"), ("A-", "paid_earlier"), ("B-", "paid")] {
+            assert_eq!(pay(name, true, "").unwrap(), status);
+        }
+        // A payment is also found after its recipient has spent it.
+        bank.run(&format!("asset transfer --key b.key --asset {asset} --to @C:2")).unwrap();
+        assert_stops(pay("C-", false, ""), "this amount with --batch");
+        for (name, new) in [("C-", "--new 2"), ("D-", "")] {
+            assert_eq!(pay(name, false, new).unwrap(), "paid");
+        }
+        assert_stops(pay("E-", true, ""), "this amount under a reference");
+        assert_eq!(bank.balances(&asset), [5, 2, 2, 0]);
+    }
+}
+
+#[test]
+fn payouts_and_balances_take_no_request_or_block_for_each_row() {
+    let bank = Bank::open("pay-costs", 1);
+    let asset = bank.create(&["@A:2000"]);
+    let costs = [40_u8, 160].map(|rows| {
+        let mut table = "recipient,amount,reference\n".to_owned();
+        let mut assets = "number,rows\n".to_owned();
+        for row in 0..rows {
+            let recipient = address_of(&SigningKey::from_seed([row; 32]).public());
+            writeln!(table, "{recipient},{},R{rows}-{row}-A", rows / 40).unwrap();
+            writeln!(assets, "N{row},R{rows}").unwrap();
+        }
+        bank.write_table(&table);
+        fs::write(bank.shell.home.join("assets.csv"), assets).unwrap();
+        bank.cost("asset import assets.csv --key b.key");
+        let pay = format!("asset pay pay.csv --key a.key --asset {asset}");
+        let batch = format!("{pay} --batch B{rows} --field reference=");
+        let first_batch = format!("{batch} --new 2-999");
+        let lines: [&str; 5] = [&pay, &pay, &first_batch, &batch, "balance --key b.key"];
+        lines.map(|line| bank.cost(line))
+    });
+    for (small, large) in costs[0].into_iter().zip(costs[1]) {
+        assert!(large[0] <= small[0] + 20 && large[1] <= 20, "{costs:?}");
+    }
+    let [_, again, _, batch_again, _] = costs[1];
+    assert_eq!([again[1], batch_again[1]], [0, 0]);
 }
 
 #[test]

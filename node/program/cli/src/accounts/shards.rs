@@ -66,9 +66,18 @@ pub(super) fn balance(
     }
     let head = [&BALANCE_HEAD[..], &["home_shard"]].concat();
     let mut sheet = Sheet::new(&parts[0].client, context, &head);
+    let mut read_names = BTreeMap::new();
+    for Part { client, .. } in parts {
+        let shard = client.library().shard_name().unwrap_or_default();
+        let own = assets.keys().filter(|(_, home)| home == shard).map(|(id, _)| *id);
+        read_names.insert(shard, sheet.read_names(client, own));
+    }
     for ((id, home_shard), (home, amounts, decimals)) in assets {
-        let name =
-            if context.output == Output::Json { String::new() } else { name_on(&home, &id)? };
+        let name = match read_names.get(home_shard.as_str()).and_then(|names| names.get(&id)) {
+            Some(name) => name.clone(),
+            None if context.output == Output::Json => String::new(),
+            None => name_on(&home, &id)?,
+        };
         let column = |at: usize| {
             amounts.iter().map(|it| <[i128; 4]>::from(*it)[at]).fold(0, i128::saturating_add)
         };

@@ -1,12 +1,15 @@
 //! Prints lists about accounts as a table, as JSON or as CSV.
 
-use std::{cell::OnceCell, collections::HashMap};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeSet, HashMap},
+};
 
 use cairn_accounts::csv;
 use cairn_base::exit::Failure;
 use cairn_client::{
     Error, ErrorCode, Origin, Pages, TransactionId,
-    api::{AssetHome, ClassVersion},
+    api::{AssetHome, ClassVersion, PruningStatus},
     ledger::transaction::Parsed,
 };
 use serde::de::DeserializeOwned;
@@ -27,7 +30,7 @@ use crate::{
 /// The cells of a row, and its JSON.
 pub(super) type Line<J> = (Vec<String>, J);
 
-/// So many rows are aligned with each other.
+/// So many rows are aligned with each other, and have their assets named in one request.
 const ROWS_HELD: usize = 1000;
 
 /// One list. A short one is printed by [`Sheet::flush`] alone, so a failure prints no part of it.
@@ -37,8 +40,8 @@ pub(super) struct Sheet<'a> {
     rows: Rows,
     held: Vec<Line<String>>,
     asset_names: HashMap<TransactionId, String>,
-    /// Whether the node may have dropped old blocks.
-    drops_blocks: OnceCell<bool>,
+    /// `None` if the node keeps all blocks.
+    pruning: OnceCell<Option<PruningStatus>>,
     /// Whether a read of an old block has failed. Each further one would wait for all its retries.
     is_backup_away: bool,
     /// Whether stdout still has a reader.
@@ -56,27 +59,34 @@ impl<'a> Sheet<'a> {
             rows,
             held,
             asset_names: HashMap::new(),
-            drops_blocks: OnceCell::new(),
+            pruning: OnceCell::new(),
             is_backup_away: false,
             is_read: true,
         }
     }
 
-    /// Adds a row for each item of all pages.
+    /// Adds a row for each item of all pages. `named_asset` is the asset whose name `line` asks for.
     pub(super) fn add<T: DeserializeOwned, J: ToString>(
         &mut self,
         pages: impl Fn() -> Pages<T>,
+        named_asset: impl Fn(&T) -> Option<TransactionId>,
         mut line: impl FnMut(&mut Self, &T) -> Result<Line<J>, Failure>,
     ) -> Result<(), Failure> {
         let mut items = when_indexed(|| {
             let mut items = pages().items();
             Ok(items.next().transpose()?.map(Ok).into_iter().chain(items))
         })?;
-        while self.is_read
-            && let Some(item) = items.next()
-        {
-            let line = line(self, &item.map_err(failure)?)?;
-            self.push(line)?;
+        while self.is_read {
+            let part: Result<Vec<T>, _> = items.by_ref().take(ROWS_HELD).collect();
+            let part = part.map_err(failure)?;
+            self.asset_names = self.read_names(self.client, part.iter().filter_map(&named_asset));
+            for item in &part {
+                let line = line(self, item)?;
+                self.push(line)?;
+            }
+            if part.len() < ROWS_HELD {
+                break;
+            }
         }
         Ok(())
     }
@@ -93,8 +103,25 @@ impl<'a> Sheet<'a> {
         } else {
             self.rows.print(held.map(|(cells, json)| Row::line(cells, &json)).collect())?
         };
-        self.asset_names.clear();
         Ok(())
+    }
+
+    /// The names of those assets whose CREATEs a ledger shows in bulk: no voucher, and none that is erased or pruned.
+    pub(super) fn read_names(
+        &self,
+        client: &Client,
+        ids: impl Iterator<Item = TransactionId>,
+    ) -> HashMap<TransactionId, String> {
+        if self.context.output == Output::Json {
+            return HashMap::new();
+        }
+        let ids = Vec::from_iter(BTreeSet::from_iter(ids));
+        // The node would fetch each old block from its backup, although few names need their CREATE.
+        if ids.is_empty() || self.pruning().is_some_and(|pruning| pruning.history.backup) {
+            return HashMap::new();
+        }
+        let creations = client.library().signed_transactions(&ids).into_iter();
+        creations.map(|(id, creation)| (id, csv::asset_name(creation.bytes()))).collect()
     }
 
     /// The name of an asset, which has a `voucher` home if it is from another ledger. JSON has no names.
@@ -114,7 +141,7 @@ impl<'a> Sheet<'a> {
             note!("asset {id} is from another ledger, and {}", scales::UNIT_OF_VOUCHER);
         }
         // The home of a voucher can be down.
-        let name = if voucher.is_none() && self.drops_blocks() {
+        let name = if voucher.is_none() && self.pruning().is_some() {
             self.name_from_state(&home, &at_home)
         } else {
             name_on(&home, &at_home)
@@ -125,9 +152,9 @@ impl<'a> Sheet<'a> {
         Ok(name)
     }
 
-    fn drops_blocks(&self) -> bool {
-        let ask = || self.client.library().status().is_ok_and(|it| it.pruning.is_some());
-        *self.drops_blocks.get_or_init(ask)
+    fn pruning(&self) -> Option<&PruningStatus> {
+        let ask = || self.client.library().status().ok()?.pruning;
+        self.pruning.get_or_init(ask).as_ref()
     }
 
     /// The name of an asset whose CREATE may be in a backup. Only a unique value needs that, and is left out while the

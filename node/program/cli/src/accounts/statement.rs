@@ -87,7 +87,8 @@ pub(crate) fn run(
     let mut sheet = Sheet::new(&client, context, head);
     let add_balances = |sheet: &mut Sheet<'_>, kind: &str, height| {
         let pages = || balances(&client, &owner, query.clone().as_of(height));
-        sheet.add(pages, |sheet, &BalanceEntry { balance, decimals, .. }| {
+        let asset_of = |entry: &BalanceEntry| Some(entry.balance.asset_id);
+        sheet.add(pages, asset_of, |sheet, &BalanceEntry { balance, decimals, .. }| {
             let Balance { asset_id, amounts, .. } = &balance;
             let name = sheet.asset_name(asset_id, balance.home)?;
             let cells = if context.is_csv {
@@ -115,6 +116,7 @@ let asset = with_id(&name, asset_id);
     let style = csv::Style { zone, key: &names::shown, ledger: &ledger };
     sheet.add(
         || library.pages(&format!("/api/v2/accounts/{owner}/statement"), period.clone()),
+        |item: &Item| json_of(item)["asset_id"].as_str()?.parse().ok(),
         |sheet, item: &Item| {
             let entry: StatementEntry = serde_json::from_str(item.get()).map_err(|why| {
                 Failure::general(format!("{} lists an invalid movement: {why}", client.url()))

@@ -121,8 +121,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let keys = signers(&arguments.signer, context)?;
     let ledgers = Ledgers::open(&arguments.connection, context)?;
     let known = KnownKeys::new(ledgers.any(), &super::public_keys(&keys), context);
-    let mut payer =
-        Payer::new(ledgers, &keys, arguments.sealed.seals()?, arguments.merges.metadata()?)?;
+    let (seals, merge_metadata) = (arguments.sealed.seals()?, arguments.merges.metadata()?);
+    let mut payer = Payer::new(ledgers, &keys, seals, merge_metadata, arguments.batch.is_some())?;
 
     let year = 1970 + (clock::unix_ms() / MEAN_YEAR_MS) as i16;
     let mut faults = Faults::default();
@@ -161,7 +161,7 @@ fn pay(review: &mut Review, payer: &Payer<'_>, lines: &mut Lines) -> Result<(), 
         message: format!("{failure}; the same command continues, and pays no row twice"),
         ..failure
     };
-    let Review { assets, payments, .. } = review;
+    let payments = &mut review.payments;
     let mut schedule = Schedule::new(payments);
     let mut printed = 0;
     let mut sent = 0;
@@ -169,7 +169,7 @@ fn pay(review: &mut Review, payer: &Payer<'_>, lines: &mut Lines) -> Result<(), 
         let round = schedule.next_round();
         let outcome = interrupt.check().and_then(|()| {
             sent = round.last().map_or(sent, |last| sent.max(last + 1));
-            assets.iter().try_for_each(|asset| payer.pay(asset, payments, &round))
+            payer.pay(payments, &round)
         });
         schedule.settle(&round, payments);
         progress.at((payments.len() - schedule.open_rows()) as u64);

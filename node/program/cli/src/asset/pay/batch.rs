@@ -13,13 +13,16 @@ use cairn_client::{Condition, TransactionId, ledger::condition::Fingerprint};
 use cairn_tables::{Payout, references};
 
 use super::{
-    review::{Committed, Ledger, Request, unconfirmed},
+    review::{Committed, Ledger, ROWS_READ, Request, unconfirmed},
     rows::{Payment, Status, conflict},
 };
 use crate::{
     asset::{recipient::Recipient, table::Faults},
     console::progress::Progress,
 };
+
+/// Its hash is the term `idempotency.request` of each payment. It tells a sealed name from a sealed reference.
+pub(super) const TAG: &str = "cairn/batch/1";
 
 const NAME_CHARS_MAX: usize = 100;
 
@@ -73,14 +76,18 @@ pub(super) fn mark_paid(
         }
     }
     let mut done = 0;
-    for group in &mut groups {
-        let unmatched = group.match_rows(ledger, faults)?;
-        group.check_lookalikes(&unmatched, payout, &left_out, faults);
-        group.check_corrections(&unmatched, request, faults);
-        group.check_repetitions(request, faults);
-        group.number_due_rows();
-        done += group.payments.len() as u64;
-        progress.at(done);
+    for part in groups.chunks_mut(ROWS_READ) {
+        let used = part.iter().flat_map(|group| &group.used).flatten();
+        ledger.read_ahead(&Vec::from_iter(used.copied()));
+        for group in part {
+            let unmatched = group.match_rows(ledger, faults)?;
+            group.check_lookalikes(&unmatched, payout, &left_out, faults);
+            group.check_corrections(&unmatched, request, faults);
+            group.check_repetitions(request, faults);
+            group.number_due_rows();
+            done += group.payments.len() as u64;
+            progress.at(done);
+        }
     }
     Ok(())
 }
@@ -149,7 +156,7 @@ impl Group<'_> {
                 for at in 0..alike.len() {
                     let (number, committed) = alike[at];
                     payment.key = key(stem, number);
-                    match ledger.compare(payment)?.difference(committed)? {
+                    match ledger.compare(payment, committed)? {
                         None => {}
                         Some(_) if needs_equal => continue,
                         Some(how) => faults.add(payment.row, conflict(committed.id, how)),

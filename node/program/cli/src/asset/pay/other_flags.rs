@@ -1,4 +1,7 @@
 //! Finds the due rows that a run with other flags has paid, and so under other idempotency keys.
+//!
+//! The keys of other columns are looked up. The name of an earlier batch and the references of a removed column cannot
+//! be derived from the file, so they are read from the payments that the recipients have got.
 
 use std::collections::HashMap;
 
@@ -7,10 +10,14 @@ use cairn_tables::{Payout, quoted, references};
 
 use super::{
     batch,
-    review::{Ledger, Request, Review},
+    review::{LastPayment, Ledger, Request, Review},
     rows::{Payment, Status},
 };
 use crate::asset::table::Faults;
+
+/// The payments of so many recipients are read, with a request each. Flags apply to a whole file, so a sample shows
+/// that they have changed.
+pub(super) const SAMPLE_MAX: usize = 32;
 
 const REMEDY: &str = "if the row is a further payment, --new ROWS pays it";
 
@@ -35,9 +42,15 @@ pub(super) fn check(
             due.remove(&row);
         }
     }
-    for shard in 0..ledger.shards() {
-        let rows = Vec::from_iter(due.values().copied().filter(|row| row.asset.home == shard));
-        check_last_payments(&rows, shard, request, ledger, faults)?;
+    let rows = review.payments.iter().filter(|payment| due.contains_key(&payment.row));
+    let recipients = by_recipient(rows);
+    let sample = sample(&recipients);
+    let mut found = paid_in_other_form(&sample, request, ledger)?;
+    if !found.is_empty() && sample.len() < recipients.len() {
+        found = paid_in_other_form(&recipients, request, ledger)?;
+    }
+    for (row, how) in found {
+        faults.add(row, format!("you have last paid the recipient this amount {how}; {REMEDY}"));
     }
     Ok(())
 }
@@ -54,7 +67,9 @@ fn paid_by_column(
     let keys = Vec::from_iter(rows.iter().map(|(_, key)| key.as_str()));
     let mut paid_rows = Vec::new();
     for shard in 0..ledger.shards() {
-        for ((payment, key), committed) in rows.iter().zip(ledger.find(shard, &keys)?) {
+        let found = ledger.find(shard, &keys)?;
+        ledger.read_ahead(&Vec::from_iter(found.iter().flatten().copied()));
+        for ((payment, key), committed) in rows.iter().zip(found) {
             let Some(committed) = committed else { continue };
             // Beside a reference of its own, a small number may be a paid one by chance.
             let is_alike = ledger.paid_by(committed, key)?.is_none_or(|paid| {
@@ -69,35 +84,60 @@ fn paid_by_column(
     Ok(paid_rows)
 }
 
-/// Adds a fault for each row with a reference whose last equal payment was in a batch, and for the reverse. Only the
-/// last one counts, so a payer who changes for good is asked once.
-fn check_last_payments(
-    rows: &[&Payment],
-    shard: usize,
+/// The rows of each asset and recipient, in the order of the file.
+fn by_recipient<'p>(rows: impl Iterator<Item = &'p Payment>) -> Vec<Vec<&'p Payment>> {
+    let mut groups = HashMap::<_, Vec<&Payment>>::new();
+    for row in rows {
+        groups.entry((row.asset.id, row.recipient.fingerprint())).or_default().push(row);
+    }
+    let mut groups = Vec::from_iter(groups.into_values());
+    groups.sort_unstable_by_key(|rows| rows[0].row);
+    groups
+}
+
+/// Items at even distances. The first and the last are among them, because an interrupted run has paid the start of
+/// its file, and a file grows at one of its ends.
+fn sample<T: Clone>(items: &[T]) -> Vec<T> {
+    if items.len() <= SAMPLE_MAX {
+        return items.to_vec();
+    }
+    (0..SAMPLE_MAX).map(|at| items[at * (items.len() - 1) / (SAMPLE_MAX - 1)].clone()).collect()
+}
+
+/// The rows with a reference whose last equal payment was in a batch, or the reverse, each with how it was paid. Only
+/// the last one counts, so a payer who changes for good is asked once.
+fn paid_in_other_form(
+    recipients: &[Vec<&Payment>],
     request: &Request<'_>,
     ledger: &impl Ledger,
-    faults: &mut Faults,
-) -> Result<(), Failure> {
-    if rows.is_empty() {
-        return Ok(());
+) -> Result<Vec<(u64, String)>, Failure> {
+    let how = |reference: Option<&str>| match (request.is_batch, reference) {
+        (true, _) => "under a reference, which --batch does not see".to_owned(),
+        (false, Some(name)) => format!("with --batch {}", quoted(name)),
+        (false, None) => "with --batch and a sealed name".to_owned(),
+    };
+    let mut found = Vec::new();
+    // For each shard, the rows whose last payment is of the other form if this key is used.
+    let mut doubtful = vec![Vec::new(); ledger.shards()];
+    for rows in recipients {
+        for (payment, last) in rows.iter().zip(ledger.last_payments(rows)?) {
+            let Some(LastPayment { reference, is_tagged }) = last else { continue };
+            match reference.as_deref() {
+                Some(text) if !is_tagged => {
+                    let key = match request.is_batch {
+                        true => references::key(text),
+                        false => batch::first_key(text, &payment.recipient),
+                    };
+                    doubtful[payment.asset.home].push((key, (payment.row, how(Some(text)))));
+                }
+                text if is_tagged != request.is_batch => found.push((payment.row, how(text))),
+                _ => {}
+            }
+        }
     }
-    let mut earlier = Vec::new();
-    for (payment, reference) in rows.iter().zip(ledger.last_references(shard, rows)?) {
-        let Some(reference) = reference else { continue };
-        let key = match request.is_batch {
-            true => references::key(&reference),
-            false => batch::first_key(&reference, &payment.recipient),
-        };
-        earlier.push((payment.row, reference, key));
+    for (shard, rows) in doubtful.into_iter().enumerate() {
+        let used = ledger.find(shard, &Vec::from_iter(rows.iter().map(|(key, _)| key.as_str())))?;
+        found.extend(rows.into_iter().zip(used).filter_map(|((_, row), used)| used.map(|_| row)));
     }
-    let keys = Vec::from_iter(earlier.iter().map(|(.., key)| key.as_str()));
-    for ((row, reference, _), committed) in earlier.iter().zip(ledger.find(shard, &keys)?) {
-        let how = match (committed, request.is_batch) {
-            (None, _) => continue,
-            (Some(_), true) => "under a reference, which --batch does not see".to_owned(),
-            (Some(_), false) => format!("with --batch {}", quoted(reference)),
-        };
-        faults.add(*row, format!("you have last paid the recipient this amount {how}; {REMEDY}"));
-    }
-    Ok(())
+    Ok(found)
 }

@@ -1,18 +1,23 @@
 //! The payer's side of the ledger: it answers the review's questions, and pays.
 
-use std::collections::{BTreeSet, HashMap};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet, HashMap},
+};
 
 use cairn_base::{clock, exit::Failure};
 use cairn_client::{
-    Client, Error, ErrorCode, PaymentError, PublicKey, Query, Seals, Share, SigningKey, Subject,
-    TransactionId, Transfer,
+    Client, Difference, Error, ErrorCode, Parsed, PaymentError, PublicKey, Query, Seals, Share,
+    SigningKey, Subject, TransactionId, Transfer,
     ledger::{class::Class, idempotency::IdempotencyKey},
     seal::free_form,
 };
 use cairn_tables::json::Json;
+use sha2::{Digest, Sha256};
 
 use super::{
-    review::{Asset, Committed, Ledger, Match, Paid, unconfirmed},
+    batch,
+    review::{Asset, Committed, LastPayment, Ledger, Paid, unconfirmed},
     rows::{Payment, Status},
 };
 use crate::{
@@ -28,9 +33,8 @@ use crate::{
 /// The fields of an asset's data by which a file may name it.
 const NAMING_FIELDS: [&str; 5] = ["name", "symbol", "ticker", "code", "currency"];
 
-/// So many of the payer's last payments are read, in pages of the largest size, to find those that equal due rows.
-const HISTORY_MAX: usize = 20_000;
-const PAGE_ROWS: u64 = 1000;
+/// So many of a recipient's last outputs of an asset are read. It is the largest page.
+const RECEIPTS_MAX: u64 = 1000;
 
 pub(super) struct Payer<'a> {
     ledgers: Ledgers,
@@ -40,7 +44,10 @@ pub(super) struct Payer<'a> {
     owners: Vec<PublicKey>,
     seals: Seals,
     merge_metadata: String,
+    is_batch: bool,
     accounts: HashMap<TransactionId, Account>,
+    /// The transactions of the last [`Ledger::read_ahead`].
+    read: RefCell<HashMap<TransactionId, Parsed>>,
 }
 
 /// Where an asset is paid.
@@ -109,8 +116,19 @@ impl Ledger for Payer<'_> {
         Ok(committed.collect())
     }
 
+    fn read_ahead(&self, committed: &[Committed]) {
+        let mut read = self.read.borrow_mut();
+        read.clear();
+        for (shard, client) in self.shards.iter().enumerate() {
+            let own = committed.iter().filter(|committed| committed.shard == shard);
+            read.extend(client.signed_transactions(&Vec::from_iter(own.map(|own| own.id))));
+        }
+    }
+
     fn paid_by(&self, committed: Committed, key: &str) -> Result<Option<Paid>, Failure> {
-        let transaction = match self.shards[committed.shard].transaction(&committed.id) {
+        let read = self.read.borrow().get(&committed.id).cloned();
+        let read = read.map_or_else(|| self.shards[committed.shard].transaction(&committed.id), Ok);
+        let transaction = match read {
             Err(error) if error.is_pruned() => return Ok(None),
             found => found.map_err(failure)?,
         };
@@ -125,57 +143,68 @@ impl Ledger for Payer<'_> {
         }))
     }
 
-    fn last_references(
-        &self,
-        shard: usize,
-        rows: &[&Payment],
-    ) -> Result<Vec<Option<String>>, Failure> {
-        let mut open = HashMap::<_, Vec<usize>>::new();
-        for (at, row) in rows.iter().enumerate() {
-            let keys = BTreeSet::from_iter(row.recipient.keys().iter().map(ToString::to_string));
-            open.entry((Some(row.asset.id), keys, row.amount.to_string())).or_default().push(at);
-        }
-        let filter = format!(r#"metadata."$cairn".idempotency.payer = "{}""#, self.owners[0]);
-        let query = Query::new().filter(&filter).sort("-height").page_size(PAGE_ROWS);
-        let mut references = vec![None; rows.len()];
-        for step in self.shards[shard].transactions(query.allow_partial()).items().take(HISTORY_MAX)
-        {
-            let step = match step {
-                // Only the search index lists them. The lookups of keys need none.
-                Err(error) if error.code() == Some(&ErrorCode::SearchOff) => break,
-                step => step.map_err(failure)?,
-            };
-            let metadata = step.metadata.as_deref().map(json_of).unwrap_or_default();
-            let (Some(reference), Some(paid)) =
-                (metadata["reference"].as_str(), step.outputs.first())
-            else {
-                continue;
-            };
-            let keys = BTreeSet::from_iter(paid.public_keys.iter().cloned());
-            for at in open.remove(&(step.asset_id, keys, paid.amount.clone())).unwrap_or_default() {
-                references[at] = Some(reference.to_owned());
-            }
-            if open.is_empty() {
-                break;
+    fn last_payments(&self, rows: &[&Payment]) -> Result<Vec<Option<LastPayment>>, Failure> {
+        let Payment { asset, recipient, .. } = rows[0];
+        let keys = recipient.keys();
+        let owners = BTreeSet::from_iter(keys.iter().map(ToString::to_string));
+        let payer = self.owners[0].to_string();
+        let tag = hex::encode(Sha256::digest(batch::TAG));
+        let query = Query::new().owner(&keys[0]).asset(&asset.id);
+        let query = query.sort("-height").page_size(RECEIPTS_MAX);
+        let first_page = |query: Query| self.shards[asset.home].outputs(query).next().transpose();
+        let page = match first_page(query.clone()) {
+            // A node without the old blocks lists only unspent outputs.
+            Err(error) if lacks_history(&error) => first_page(query.spent(false)),
+            page => page,
+        };
+        let mut by_amount = HashMap::new();
+        for output in page.map_err(failure)?.into_iter().flat_map(|page| page.items) {
+            let metadata = output.metadata.as_deref().map(json_of).unwrap_or_default();
+            let (term, reference) = (&metadata["$cairn"]["idempotency"], &metadata["reference"]);
+            if output.output.output_index == 0
+                && term["payer"].as_str() == Some(payer.as_str())
+                && BTreeSet::from_iter(output.public_keys) == owners
+                && (reference.as_str().is_some() || !reference["sealed"].is_null())
+            {
+                by_amount.entry(output.amount).or_insert_with(|| LastPayment {
+                    reference: reference.as_str().map(str::to_owned),
+                    is_tagged: term["request"].as_str() == Some(tag.as_str()),
+                });
             }
         }
-        Ok(references)
+        Ok(rows.iter().map(|row| by_amount.get(&row.amount.to_string()).cloned()).collect())
     }
 
-    fn compare(&self, payment: &Payment) -> Result<Match, Failure> {
+    fn compare(
+        &self,
+        payment: &Payment,
+        committed: Committed,
+    ) -> Result<Option<Difference>, Failure> {
         let account = &self.accounts[&payment.asset.id];
-        // This sends nothing, and fails if the earlier transaction is another payment.
-        let error = match account.client.sign_transfer(&account.transfer(payment), &self.keys) {
-            Ok(signed) if signed.is_committed => return Ok(Match::Equal),
-            Ok(_) => return Ok(Match::Unpaid),
-            Err(error) => error,
+        let read = self.read.borrow();
+        let compare = |is_tagged: bool| {
+            let transfer = account.transfer(payment, is_tagged);
+            let error = match account.client.has_committed(
+                &transfer,
+                &self.keys,
+                read.get(&committed.id),
+            ) {
+                Ok(true) => return Ok(None),
+                Ok(false) => return Err(unconfirmed(committed.id)),
+                Err(error) => error,
+            };
+            if let Error::Payment(cause) = &error
+                && let PaymentError::IdempotencyKeyUsed { difference, .. } = **cause
+            {
+                return Ok(Some(difference));
+            }
+            Err(failure(error))
         };
-        if let Error::Payment(cause) = &error
-            && let PaymentError::IdempotencyKeyUsed { difference, .. } = **cause
-        {
-            return Ok(Match::Differs(difference));
+        match compare(self.is_batch)? {
+            // The batches of earlier releases have no tag.
+            Some(Difference::Request) => compare(false),
+            difference => Ok(difference),
         }
-        Err(failure(error))
     }
 }
 
@@ -185,13 +214,24 @@ impl<'a> Payer<'a> {
         keys: &'a [SigningKey],
         seals: Seals,
         merge_metadata: String,
+        is_batch: bool,
     ) -> Result<Self, Failure> {
         let first = ledgers.first()?.library().clone();
         let shards =
             first.shards().map_or_else(|| vec![first.clone()], |shards| shards.all().to_vec());
         let owners = keys.iter().map(SigningKey::public).collect();
         let keys = keys.iter().collect();
-        Ok(Self { ledgers, shards, keys, owners, seals, merge_metadata, accounts: HashMap::new() })
+        Ok(Self {
+            ledgers,
+            shards,
+            keys,
+            owners,
+            seals,
+            merge_metadata,
+            is_batch,
+            accounts: HashMap::new(),
+            read: RefCell::default(),
+        })
     }
 
     /// Checks the due rows of an asset against its class, and that their metadata can be sealed.
@@ -241,20 +281,26 @@ impl<'a> Payer<'a> {
         )))
     }
 
-    /// Pays those rows of a round that are in an asset. Fails with the first error that is no refusal of a row.
-    pub(super) fn pay(
-        &self,
-        asset: &Asset,
-        payments: &mut [Payment],
-        round: &[usize],
-    ) -> Result<(), Failure> {
-        let account = &self.accounts[&asset.id];
-        let due: Vec<usize> =
-            round.iter().copied().filter(|at| payments[*at].asset.id == asset.id).collect();
-        self.gather(account, due.iter().map(|at| u128::from(payments[*at].amount)).sum())?;
-        let transfers: Vec<Transfer> =
-            due.iter().map(|at| account.transfer(&payments[*at])).collect();
-        let outcomes = account.client.transfer_each(&transfers, &self.keys);
+    /// Pays the rows of a round, in one call for each shard. Fails with the first error that is no refusal of a row.
+    pub(super) fn pay(&self, payments: &mut [Payment], round: &[usize]) -> Result<(), Failure> {
+        let mut by_home = BTreeMap::<usize, Vec<usize>>::new();
+        round.iter().for_each(|&at| by_home.entry(payments[at].asset.home).or_default().push(at));
+        by_home.into_values().try_for_each(|due| self.pay_at_home(payments, due))
+    }
+
+    /// The same for rows whose assets have one home.
+    fn pay_at_home(&self, payments: &mut [Payment], mut due: Vec<usize>) -> Result<(), Failure> {
+        due.sort_by_key(|at| payments[*at].asset.id);
+        let mut transfers = Vec::with_capacity(due.len());
+        for of_asset in due.chunk_by(|at, next| payments[*at].asset.id == payments[*next].asset.id)
+        {
+            let account = &self.accounts[&payments[of_asset[0]].asset.id];
+            let rows = of_asset.iter().map(|at| &payments[*at]);
+            self.gather(account, rows.clone().map(|row| u128::from(row.amount)).sum())?;
+            transfers.extend(rows.map(|row| account.transfer(row, self.is_batch)));
+        }
+        let home = &self.accounts[&payments[due[0]].asset.id].client;
+        let outcomes = home.transfer_each(&transfers, &self.keys);
         let mut first_error = None;
         for (at, outcome) in due.into_iter().zip(outcomes) {
             let payment = &mut payments[at];
@@ -324,10 +370,17 @@ impl<'a> Payer<'a> {
 }
 
 impl Account {
-    fn transfer(&self, payment: &Payment) -> Transfer {
+    fn transfer(&self, payment: &Payment, is_tagged: bool) -> Transfer {
         let share = Share { amount: payment.amount, condition: payment.recipient.clone() };
-        self.template.clone().share(share).metadata(&payment.metadata).idempotency_key(&payment.key)
+        let transfer = self.template.clone().share(share).metadata(&payment.metadata);
+        let transfer = transfer.idempotency_key(&payment.key);
+        if is_tagged { transfer.with_request(batch::TAG) } else { transfer }
     }
+}
+
+fn lacks_history(error: &Error) -> bool {
+    error.needs_blocks()
+        || matches!(error.code(), Some(ErrorCode::SearchOff | ErrorCode::StoreUnavailable))
 }
 
 /// Whether other rows can be paid after this error.

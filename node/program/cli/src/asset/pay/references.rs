@@ -11,7 +11,7 @@ use cairn_tables::references::{
 
 use super::{
     batch,
-    review::{Ledger, Request, Review},
+    review::{Ledger, ROWS_READ, Request, Review},
     rows::{Payment, Status, conflict},
 };
 use crate::{asset::table::Faults, console::progress::Progress};
@@ -53,12 +53,12 @@ pub(super) fn mark_paid(
             let is_wanted = |row: &&mut Payment| {
                 row.status == Status::Due && (row.asset.home == shard) == is_home
             };
-            mark_by_keys(
-                review.payments.iter_mut().filter(is_wanted).collect(),
-                shard,
-                ledger,
-                faults,
-            )?;
+            let mut wanted = Vec::from_iter(review.payments.iter_mut().filter(is_wanted));
+            let progress = Progress::items("checking", wanted.len() as u64).alone();
+            for (at, part) in wanted.chunks_mut(ROWS_READ).enumerate() {
+                progress.at((at * ROWS_READ) as u64);
+                mark_by_keys(part, shard, ledger, faults)?;
+            }
         }
     }
     let rows = review.payments.iter();
@@ -69,7 +69,7 @@ pub(super) fn mark_paid(
 
 /// Finds the rows whose own references are paid on a shard, and compares them with their payments.
 fn mark_by_keys(
-    mut payments: Vec<&mut Payment>,
+    payments: &mut [&mut Payment],
     shard: usize,
     ledger: &impl Ledger,
     faults: &mut Faults,
@@ -80,9 +80,8 @@ fn mark_by_keys(
         keys.extend(all.map(|key| (at, key)));
     }
     let found = ledger.find(shard, &Vec::from_iter(keys.iter().map(|(_, key)| key.as_str())))?;
-    let progress = Progress::items("checking", payments.len() as u64).alone();
+    ledger.read_ahead(&Vec::from_iter(found.iter().flatten().copied()));
     for ((at, key), committed) in keys.into_iter().zip(found) {
-        progress.at(at as u64);
         let payment = &mut *payments[at];
         let Some(committed) = committed.filter(|_| payment.status == Status::Due) else { continue };
         payment.key = key;
@@ -94,7 +93,7 @@ fn mark_by_keys(
             ..failure
         };
         let difference = match shard == payment.asset.home {
-            true => ledger.compare(payment).map_err(of_row)?.difference(committed)?,
+            true => ledger.compare(payment, committed).map_err(of_row)?,
             false => Some(Difference::Asset),
         };
         if let Some(difference) = difference {
@@ -197,6 +196,7 @@ fn paid_spellings(
     for shard in 0..ledger.shards() {
         found.extend(spellings.iter().zip(ledger.find(shard, &keys)?));
     }
+    ledger.read_ahead(&Vec::from_iter(found.iter().filter_map(|(_, committed)| *committed)));
     for (Spelling { payment, key, is_same }, committed) in found {
         let Some(committed) = committed.filter(|_| !faults.contains_key(&payment.row)) else {
             continue;

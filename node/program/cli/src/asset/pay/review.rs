@@ -15,6 +15,9 @@ use crate::{asset::table::Faults, console::print::harmless, context::names::Asse
 /// The most values of `--asset-column`. Each takes several requests.
 const ASSETS_MAX: usize = 200;
 
+/// The earlier payments of so many rows are in memory at once.
+pub(super) const ROWS_READ: usize = 1000;
+
 /// What a review reads. The payer is given.
 pub(super) trait Ledger {
     /// The id of the asset with a name.
@@ -32,18 +35,23 @@ pub(super) trait Ledger {
     /// For each idempotency key, the transaction that has used it on a shard.
     fn find(&self, shard: usize, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure>;
 
+    /// Reads such transactions in bulk. Until the next call, [`Self::paid_by`] and [`Self::compare`] need no request for
+    /// them, unless they are erased or pruned.
+    fn read_ahead(&self, committed: &[Committed]);
+
     /// The first output of such a transaction. `None` if its block is pruned. Fails if it has another key.
     fn paid_by(&self, committed: Committed, key: &str) -> Result<Option<Paid>, Failure>;
 
-    /// For each row, the reference of the last payment on a shard with its asset, recipient and amount.
-    fn last_references(
-        &self,
-        shard: usize,
-        rows: &[&Payment],
-    ) -> Result<Vec<Option<String>>, Failure>;
+    /// For each of some rows with one asset and recipient, the last payment of its amount that has a reference.
+    fn last_payments(&self, rows: &[&Payment]) -> Result<Vec<Option<LastPayment>>, Failure>;
 
-    /// Compares a payment with the transaction that has used its idempotency key at the home of its asset.
-    fn compare(&self, payment: &Payment) -> Result<Match, Failure>;
+    /// Compares a payment with the transaction that has used its idempotency key at the home of its asset. Fails if the
+    /// ledger contradicts the lookup.
+    fn compare(
+        &self,
+        payment: &Payment,
+        committed: Committed,
+    ) -> Result<Option<Difference>, Failure>;
 }
 
 /// An asset that the file pays.
@@ -72,11 +80,13 @@ pub(super) struct Paid {
     pub(super) amount: u64,
 }
 
-pub(super) enum Match {
-    Equal,
-    Differs(Difference),
-    /// The validator that was asked has no such transaction.
-    Unpaid,
+/// What an earlier payment shows of its flags.
+#[derive(Clone)]
+pub(super) struct LastPayment {
+    /// Its reference, or the name of its batch. `None` if that is sealed.
+    pub(super) reference: Option<String>,
+    /// Whether it has [`batch::TAG`]. The batches of earlier releases lack it.
+    pub(super) is_tagged: bool,
 }
 
 /// What the flags say beyond the reading of the file.
@@ -104,17 +114,6 @@ pub(super) fn unconfirmed(id: TransactionId) -> Failure {
         "a validator names transaction {id} as an earlier payment, which further answers contradict; \
          nothing was paid: try again, or with another --url"
     ))
-}
-
-impl Match {
-    /// How the payment differs from the transaction that a lookup has named for its key.
-    pub(super) fn difference(self, committed: Committed) -> Result<Option<Difference>, Failure> {
-        match self {
-            Self::Equal => Ok(None),
-            Self::Differs(difference) => Ok(Some(difference)),
-            Self::Unpaid => Err(unconfirmed(committed.id)),
-        }
-    }
 }
 
 impl Asset {

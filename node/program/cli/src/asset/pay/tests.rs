@@ -2,6 +2,8 @@
 
 mod random;
 
+use std::cell::Cell;
+
 use cairn_base::exit::Failure;
 use cairn_client::{Decimals, Difference, PublicKey, SigningKey, TransactionId};
 use cairn_tables::{Plan, json::Json};
@@ -9,7 +11,8 @@ use clap::Parser;
 
 use super::{
     Arguments,
-    review::{Asset, Committed, Ledger, Match, Paid, Review},
+    other_flags::SAMPLE_MAX,
+    review::{Asset, Committed, LastPayment, Ledger, Paid, Review, unconfirmed},
     rows::{Payment, Status},
     schedule::Schedule,
 };
@@ -32,6 +35,12 @@ struct Memory {
     has_shards: bool,
     /// Whether only the lookup of keys knows the transactions.
     contradicts_itself: bool,
+    /// Whether new payments seal their references.
+    seals: bool,
+    /// Whether new payments are those of a release that gave batches no tag.
+    omits_tags: bool,
+    /// How often the payments of a recipient were read.
+    recipients_read: Cell<usize>,
 }
 
 struct Transaction {
@@ -39,6 +48,8 @@ struct Transaction {
     key: String,
     paid: Paid,
     metadata: String,
+    is_sealed: bool,
+    is_tagged: bool,
 }
 
 /// A command that has passed its review.
@@ -75,44 +86,57 @@ impl Ledger for Memory {
         Ok(keys.iter().map(find).collect())
     }
 
+    fn read_ahead(&self, _: &[Committed]) {}
+
     fn paid_by(&self, committed: Committed, _: &str) -> Result<Option<Paid>, Failure> {
         Ok(Some(self.transactions[usize::from(committed.id.0[0])].paid))
     }
 
-    fn last_references(
-        &self,
-        shard: usize,
-        rows: &[&Payment],
-    ) -> Result<Vec<Option<String>>, Failure> {
+    fn last_payments(&self, rows: &[&Payment]) -> Result<Vec<Option<LastPayment>>, Failure> {
+        self.recipients_read.set(self.recipients_read.get() + 1);
         let last = |row: &&Payment| {
-            let wanted = (shard, row.asset.id, row.recipient.fingerprint(), row.amount);
-            let earlier =
-                self.transactions.iter().rfind(|Transaction { shard, paid, .. }| {
-                    (*shard, paid.asset, paid.recipient, paid.amount) == wanted
-                })?;
-            Json::parse(earlier.metadata.as_bytes()).ok()?["reference"].as_str().map(str::to_owned)
+            let wanted = (row.asset.id, row.recipient.fingerprint(), row.amount);
+            let earlier = self.transactions.iter().rfind(|Transaction { paid, .. }| {
+                (paid.asset, paid.recipient, paid.amount) == wanted
+            })?;
+            let metadata = Json::parse(earlier.metadata.as_bytes()).ok()?;
+            let reference = metadata["reference"].as_str().filter(|_| !earlier.is_sealed);
+            Some(LastPayment {
+                reference: reference.map(str::to_owned),
+                is_tagged: earlier.is_tagged,
+            })
         };
         Ok(rows.iter().map(last).collect())
     }
 
-    fn compare(&self, payment: &Payment) -> Result<Match, Failure> {
-        let at =
-            self.position(payment.asset.home, &payment.key).filter(|_| !self.contradicts_itself);
-        let Some(earlier) = at.map(|at| &self.transactions[at]) else { return Ok(Match::Unpaid) };
-        let Paid { asset, recipient, amount } = earlier.paid;
-        Ok(if asset != payment.asset.id {
-            Match::Differs(Difference::Asset)
+    fn compare(
+        &self,
+        payment: &Payment,
+        committed: Committed,
+    ) -> Result<Option<Difference>, Failure> {
+        let earlier = self.earlier(payment).filter(|_| !self.contradicts_itself);
+        Ok(earlier.ok_or_else(|| unconfirmed(committed.id))?.difference(payment))
+    }
+}
+
+impl Transaction {
+    fn difference(&self, payment: &Payment) -> Option<Difference> {
+        let Paid { asset, recipient, amount } = self.paid;
+        if asset != payment.asset.id {
+            Some(Difference::Asset)
         } else if recipient != payment.recipient.fingerprint() || amount != payment.amount {
-            Match::Differs(Difference::Recipients)
-        } else if earlier.metadata != payment.metadata {
-            Match::Differs(Difference::Metadata)
+            Some(Difference::Recipients)
         } else {
-            Match::Equal
-        })
+            (self.metadata != payment.metadata).then_some(Difference::Metadata)
+        }
     }
 }
 
 impl Memory {
+    fn earlier(&self, payment: &Payment) -> Option<&Transaction> {
+        Some(&self.transactions[self.position(payment.asset.home, &payment.key)?])
+    }
+
     fn position(&self, shard: usize, key: &str) -> Option<usize> {
         self.transactions.iter().position(|earlier| earlier.shard == shard && earlier.key == key)
     }
@@ -136,16 +160,19 @@ impl Memory {
                 is_alive = false;
                 continue;
             }
-            payment.status = match self.compare(payment).unwrap() {
-                Match::Equal => Status::PaidEarlier,
-                Match::Differs(_) => Status::Refused,
-                Match::Unpaid => {
+            payment.status = match self.earlier(payment).map(|earlier| earlier.difference(payment))
+            {
+                Some(None) => Status::PaidEarlier,
+                Some(Some(_)) => Status::Refused,
+                None => {
                     let recipient = payment.recipient.fingerprint();
                     self.transactions.push(Transaction {
                         shard: payment.asset.home,
                         key: payment.key.clone(),
                         paid: Paid { asset: payment.asset.id, recipient, amount: payment.amount },
                         metadata: payment.metadata.clone(),
+                        is_sealed: self.seals,
+                        is_tagged: payment.key.starts_with("batch ") && !self.omits_tags,
                     });
                     Status::Paid
                 }
@@ -425,6 +452,53 @@ fn other_flags_and_columns_pay_no_row_again() {
             ("recipient,amount,Order|@B,1,O-1|@C,2,O-2", "--reference-column Order", Ok("")),
         ],
     ]);
+}
+
+/// A file that pays these people 1 each, and its flags. `name` is that of the batch, or begins the references.
+fn wages(people: std::ops::Range<u8>, name: &str, is_batch: bool) -> (String, String) {
+    let reference = |text: String| if is_batch { String::new() } else { text };
+    let rows = people.map(|it| format!("{},1{}\n", key(it), reference(format!(",{name}-P{it}"))));
+    let head = format!("recipient,amount{}\n", reference(",reference".to_owned()));
+    let batch = if is_batch { format!("--batch {name}") } else { String::new() };
+    (head + &rows.collect::<String>(), format!("--asset eur {batch}"))
+}
+
+#[test]
+fn a_change_between_batch_and_references_is_confirmed_once() {
+    for (seals, omits_tags) in [(false, false), (true, false), (false, true)] {
+        for was_batch in [true, false] {
+            let mut ledger = Memory { seals, omits_tags, ..Memory::default() };
+            let mut pay = |name: &str, is_batch: bool, new: &str| {
+                let (file, flags) = wages(0..2, name, is_batch);
+                ledger.pay(&file, &format!("{flags} {new}"))
+            };
+            pay("first", was_batch, "").unwrap();
+            pay("second", was_batch, "").unwrap();
+            let said = pay("third", !was_batch, "").unwrap_err();
+            assert!(said.contains("rows 2-3: you have last paid"), "{said}");
+            pay("third", !was_batch, "--new 2-3").unwrap();
+            pay("fourth", !was_batch, "").unwrap();
+            assert_eq!(ledger.transactions.len(), 8);
+        }
+    }
+}
+
+#[test]
+fn a_sample_of_recipients_shows_a_change_and_then_all_are_read() {
+    for (paid, rows) in [(0..3, "rows 2-4:"), (40..45, "rows 42-46:"), (99..100, "row 101:")] {
+        let mut ledger = Memory::default();
+        let (file, flags) = wages(paid, "first", true);
+        ledger.pay(&file, &flags).unwrap();
+        let (file, flags) = wages(0..100, "second", false);
+        let said = ledger.pay(&file, &flags).unwrap_err();
+        assert!(said.contains(&format!("{rows} you have last paid")), "{said}");
+    }
+    let mut ledger = Memory::default();
+    let (file, flags) = wages(0..100, "first", false);
+    for read in [SAMPLE_MAX, 0] {
+        ledger.pay(&file, &flags).unwrap();
+        assert_eq!(ledger.recipients_read.take(), read);
+    }
 }
 
 #[test]
