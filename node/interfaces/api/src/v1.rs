@@ -41,6 +41,7 @@ mod transactions;
 pub(super) use awaited::AwaitedTransactions;
 pub(super) use links::forwarded_host;
 pub use links::{origin, root};
+pub(super) use transactions::one as transaction;
 
 /// The version of BigchainDB with the same API.
 pub(super) const UPSTREAM_VERSION: &str = "2.2.2";

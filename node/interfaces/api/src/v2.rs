@@ -27,6 +27,7 @@ mod accounts;
 mod assets;
 pub(super) mod batch;
 pub(super) mod blocks;
+mod bulk;
 pub(crate) mod certify;
 mod classes;
 mod criteria;
@@ -93,6 +94,7 @@ pub(super) fn documented_routes() -> Vec<(&'static str, MethodRouter<Arc<Api>>)>
         ("/api/v2/classes", get(classes::list)),
         ("/api/v2/classes/{name}", get(classes::one)),
         ("/api/v2/lookups", post(lookups::many)),
+        ("/api/v2/reads", post(bulk::many)),
         ("/api/v2/unique-values", get(classes::unique_value).post(classes::unique_values)),
         ("/api/v2/motion-votes", get(motions::votes)),
         ("/api/v2/policy", get(policy::in_force)),

@@ -14,6 +14,8 @@ mod assets;
 #[doc(hidden)]
 pub mod attention;
 mod blocks;
+#[doc(hidden)]
+pub mod bulk;
 mod catalog;
 pub mod codes;
 pub mod erasures;

@@ -24,7 +24,7 @@ use crate::{
 const SIGNATURES_MAX: usize = 128;
 
 /// How often an act chooses its outputs, or a freeze its number, when another transaction comes first.
-const ATTEMPTS_MAX: usize = 10;
+pub(crate) const ATTEMPTS_MAX: usize = 10;
 
 /// The reason of a reassignment that changes no owner.
 const MERGE_REASON: &str = "merges outputs for an act of the authority";
@@ -129,12 +129,16 @@ fn untakeable(why: String) -> Error {
 impl Client {
     /// Whether the authority of a class has frozen a key or an asset on this ledger.
     pub fn freezes(&self, class: &str, subject: Subject) -> Result<Freezes> {
+        let name =
+            self.class(class)?.ok_or_else(|| TermsError::UnknownClass(class.to_owned()))?.name;
+        self.freezes_in_known_class(&name, subject)
+    }
+
+    fn freezes_in_known_class(&self, name: &str, subject: Subject) -> Result<Freezes> {
         let query = match subject {
             Subject::Asset(id) => Query::new().asset(&id),
             Subject::Key(key) => Query::new().owner(&key),
         };
-        let name =
-            self.class(class)?.ok_or_else(|| TermsError::UnknownClass(class.to_owned()))?.name;
         self.read_object(&format!("/api/v2/classes/{name}/freezes"), query)
     }
 
@@ -196,33 +200,47 @@ impl Client {
         }
     }
 
-    fn freeze_statement(
+    pub(crate) fn freeze_statement(
         &self,
         (class, subject): (&str, Subject),
         frozen: bool,
         reason: &str,
         signers: &[PublicKey],
     ) -> Result<Option<Prepared>> {
-        self.current_height()?;
-        let last = self.freezes(class, subject)?;
-        if last.frozen == frozen
-            && self.agreed_or_proven("the freeze", |it| Ok(it.freezes(class, subject)?.frozen))?
-                == frozen
-        {
-            if let (true, Subject::Asset(asset), Some(freeze)) = (frozen, subject, last.id) {
-                self.check_outlasts_recalls(asset, &freeze, reason)?;
-            }
+        let Some(number) = self.next_freeze_number((class, subject), frozen, reason)? else {
             return Ok(None);
-        }
-        // The ledger names the cause if this number is not the next one, as after the power was dropped.
-        let number = last.number + 1 + u32::from(frozen == (last.number % 2 == 1));
+        };
         let mut terms = RegisterTerms::default();
         terms.freeze = Some(Freeze { class: class.to_owned(), number, frozen });
         self.numbered_statement(subject, &terms, &json!({REASON: reason}).to_string(), signers)
             .map(Some)
     }
 
-    pub(crate) fn set_frozen(
+    /// The number of a freeze or of its end. `None` if nothing has to change.
+    pub(crate) fn next_freeze_number(
+        &self,
+        (class, subject): (&str, Subject),
+        frozen: bool,
+        reason: &str,
+    ) -> Result<Option<u32>> {
+        self.current_height()?;
+        let last = match subject {
+            // The asset has named its class.
+            Subject::Asset(_) => self.freezes_in_known_class(class, subject)?,
+            Subject::Key(_) => self.freezes(class, subject)?,
+        };
+        let is_frozen = |node: &Self| Ok(node.freezes_in_known_class(class, subject)?.frozen);
+        if last.frozen == frozen && self.agreed_or_proven("the freeze", is_frozen)? == frozen {
+            if let (true, Subject::Asset(asset), Some(freeze)) = (frozen, subject, last.id) {
+                self.check_outlasts_recalls(asset, &freeze, reason)?;
+            }
+            return Ok(None);
+        }
+        // The ledger names the cause if this number is not the next one, as after the power was dropped.
+        Ok(Some(last.number + 1 + u32::from(frozen == (last.number % 2 == 1))))
+    }
+
+    fn set_frozen(
         &self,
         what: (&str, Subject),
         frozen: bool,

@@ -194,7 +194,7 @@ impl Builder {
         let (parent, state) = Default::default();
         let shared =
             Shared { agent, urls, credentials, observer, limits, certified, parent, state };
-        Ok(Client(Arc::new(shared), None))
+        Ok(Client(Arc::new(shared), None, None))
     }
 }
 

@@ -15,6 +15,7 @@ use ureq::Agent;
 use crate::{
     Builder, Height, Notice, Result, Trust,
     builder::Limits,
+    bulk::{Joiner, View},
     classes::ConfirmedClasses,
     credentials::Credentials,
     proofs::SeenChains,
@@ -29,7 +30,7 @@ use crate::{
 /// A client of one federation. Clones share the connections, the current validator, the highest height that was seen
 /// and the queues of payments, and any thread may use them.
 #[derive(Clone)]
-pub struct Client(pub(crate) Arc<Shared>, pub(crate) Option<Membership>);
+pub struct Client(pub(crate) Arc<Shared>, pub(crate) Option<Membership>, pub(crate) Option<View>);
 
 pub(crate) type Observer = Arc<dyn Fn(&Notice<'_>) + Send + Sync>;
 
@@ -75,6 +76,7 @@ pub(crate) struct State {
     pub(crate) queues: Queues,
     pub(crate) taken: TakenOutputs,
     pub(crate) sender: Sender,
+    pub(crate) joiner: Joiner,
     pub(crate) request_secrets: RequestSecrets,
 }
 
@@ -157,6 +159,7 @@ impl Client {
         let last_recovery = self.0.state.last_recovery.lock();
         let last_recovery =
             Mutex::new(last_recovery.unwrap_or_else(PoisonError::into_inner).clone());
+        let view = self.2.as_ref().filter(|_| certified.is_none());
         Self(
             Arc::new(Shared {
                 agent: self.0.agent.clone(),
@@ -169,6 +172,7 @@ impl Client {
                 state: State { last_recovery, ..State::default() },
             }),
             None,
+            view.map(|view| view.of_validator(at)),
         )
     }
 

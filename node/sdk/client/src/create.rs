@@ -7,7 +7,7 @@ use std::{
 
 use cairn_base::clock;
 use cairn_ledger::{
-    class::{Class, UniqueField},
+    class::{Class, RegisterRules, UniqueField},
     idempotency::IdempotencyKey,
     ids::ChainId,
     json::Value,
@@ -328,6 +328,38 @@ pub(crate) struct KnownClasses {
     classes: HashMap<(Option<TransactionId>, Option<String>, bool), Option<Class>>,
     /// The assets that statements are about.
     subjects: HashSet<TransactionId>,
+}
+
+impl KnownClasses {
+    /// Whether a creation needs a read that no earlier one has made.
+    pub(crate) fn leave_reads_for(&self, client: &Client, asset: &Create) -> bool {
+        self.new_subject(asset).is_some() || self.claiming(client, asset).is_some()
+    }
+
+    /// Makes those reads.
+    pub(crate) fn read_for(&self, client: &Client, asset: &Create) -> Result<()> {
+        if let Some(subject) = self.new_subject(asset) {
+            client.origin(&subject)?;
+        }
+        if let Some((class, rules)) = self.claiming(client, asset) {
+            client.claims((&class.reference(), &rules), None, &asset.data)?;
+        }
+        Ok(())
+    }
+
+    fn new_subject(&self, asset: &Create) -> Option<TransactionId> {
+        match asset.terms.about {
+            Some(Subject::Asset(subject)) if !self.subjects.contains(&subject) => Some(subject),
+            _ => None,
+        }
+    }
+
+    /// The class of a record that claims unique values. Nothing has checked yet that its seals cover none of them.
+    fn claiming(&self, client: &Client, asset: &Create) -> Option<(&Class, RegisterRules)> {
+        let class = self.classes.get(&(None, asset.class.clone(), true))?.as_ref();
+        let class = class.filter(|class| !class.unique.is_empty() && asset.seals.is_empty())?;
+        Some((class, client.listed_rules(class).ok().filter(|rules| rules.records)?))
+    }
 }
 
 /// The fields of an asset in clear, and their protection.

@@ -251,6 +251,10 @@ pub enum Transient {
     /// This payment, which was earlier in the same request, has no outcome.
     #[error("transaction {0} of the same request has no outcome")]
     EarlierUndecided(TransactionId),
+    /// The read waits for a request in bulk, after which its caller runs again.
+    #[doc(hidden)]
+    #[error("the read waits for a request in bulk")]
+    Deferred,
 }
 
 /// A failed connection to one validator.

@@ -70,7 +70,11 @@ impl Client {
     /// `Retry-After`. A read also passes over a validator that cannot serve it, and a write one
     /// whose disk is full. Both pass over one that denies the client.
     pub(crate) fn request(&self, at: usize, request: &Request<'_>) -> Result<Response> {
-        self.request_noting_loss(at, request, &mut false)
+        let send = || self.request_noting_loss(at, request, &mut false);
+        match &self.2 {
+            Some(view) => view.answer(self, request, send),
+            None => send(),
+        }
     }
 
     /// The same, and sets `is_lost` if an attempt may have had an effect that no response tells.

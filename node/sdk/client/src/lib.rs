@@ -10,6 +10,7 @@ pub mod ballot;
 mod batches;
 mod blank;
 mod builder;
+mod bulk;
 mod catalog;
 mod certified;
 mod classes;
@@ -118,6 +119,7 @@ pub use self::{
     batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
     erasures::planned_erasures,
     groups::signed_unit,
+    lineage::RecallRequest,
     moves::move_deadline,
     sealing::{Protection, Repeatable},
     terms::terms_in,

@@ -5,23 +5,17 @@ use std::{
     sync::Arc,
 };
 
-use cairn_api_types::{
-    AssetNow,
-    registers::{AssetState, Relative},
-};
+use cairn_api_types::{AssetNow, registers::Relative};
 use cairn_ledger::register::REASON;
 
 use crate::{
-    Client, Error, FreezeTarget, Pages, PaymentError, Query, Result, Sent, Shards, SigningKey,
-    TransactionId,
-    writes::{Change, Step, WriteRequest},
+    BATCH_MAX, Client, Error, FreezeTarget, Pages, PaymentError, Query, Result, Sent, Shards,
+    SigningKey, TransactionId,
+    writes::{Change, RequestEnd, Step, WriteRequest},
 };
 
 /// How often a recall looks for parts that were made while it froze the others.
 const ROUNDS_MAX: usize = 10;
-
-/// The most freezes that are sent together.
-const FREEZES_MAX: usize = 500;
 
 /// The beginning of the note that follows the reason in the freeze of a descendant.
 const RECALL_NOTE: &str = " [recall of ";
@@ -36,6 +30,32 @@ pub struct Recall {
     pub unreached: Vec<TransactionId>,
     /// The freezes, or their ends, that this call has committed.
     pub sent: Vec<Sent>,
+}
+
+/// A recall, or the end of one.
+#[derive(Clone, Copy, Debug)]
+pub struct RecallRequest<'a> {
+    /// `false` ends a recall.
+    pub frozen: bool,
+    /// The reason, which is published.
+    pub reason: &'a str,
+    /// The keys of the authority.
+    pub keys: &'a [Arc<SigningKey>],
+    /// As in [`WriteRequest::end`].
+    pub end: Option<&'a RequestEnd>,
+}
+
+type Assets = HashSet<TransactionId>;
+
+/// For each asset, its parents or its children.
+type Edges = HashMap<TransactionId, Vec<TransactionId>>;
+
+/// The assets that the end of a recall has read.
+#[derive(Default)]
+struct Lineage {
+    parents: Edges,
+    /// Those that keep their descendants frozen.
+    stopping: Vec<TransactionId>,
 }
 
 #[derive(Clone, Copy)]
@@ -73,10 +93,10 @@ impl Client {
         reason: &str,
         keys: &[Arc<SigningKey>],
     ) -> Result<Recall> {
-        let first = self.write_freezes(&[*asset], true, reason, keys)?;
-        let mut recall = self.freeze_descendants(asset, reason, keys)?;
-        recall.sent.splice(..0, first);
-        Ok(recall)
+        self.change_with_descendants(
+            asset,
+            &RecallRequest { frozen: true, reason, keys, end: None },
+        )
     }
 
     /// Ends the freeze of an asset, and those of a recall on its descendants. One stays frozen if it was frozen by
@@ -88,10 +108,8 @@ impl Client {
         keys: &[Arc<SigningKey>],
     ) -> Result<Recall> {
         self.check_recall_can_end(asset)?;
-        let first = self.write_freezes(&[*asset], false, reason, keys)?;
-        let mut recall = self.unfreeze_descendants(asset, reason, keys)?;
-        recall.sent.splice(..0, first);
-        Ok(recall)
+        let request = RecallRequest { frozen: false, reason, keys, end: None };
+        self.change_with_descendants(asset, &request)
     }
 
     /// Fails if the asset was made from a frozen one, whose recall may rely on this freeze.
@@ -104,18 +122,44 @@ impl Client {
         }
     }
 
-    /// [`Client::recall`], for an asset that is frozen already.
+    /// [`Client::recall`] or [`Client::end_recall`], for an asset that has its new state already. It adds what it commits
+    /// to `sent`, also before an error, and leaves [`Recall::sent`] empty.
     #[doc(hidden)]
-    pub fn freeze_descendants(
+    pub fn change_descendants(
         &self,
         asset: &TransactionId,
-        reason: &str,
-        keys: &[Arc<SigningKey>],
+        request: &RecallRequest<'_>,
+        sent: &mut Vec<Sent>,
     ) -> Result<Recall> {
-        let reason = format!("{reason}{RECALL_NOTE}{asset}]");
-        let mut powers = Powers { client: self, keys, of_classes: HashMap::new() };
+        if request.frozen {
+            self.freeze_descendants(asset, request, sent)
+        } else {
+            self.unfreeze_descendants(asset, request, sent)
+        }
+    }
+
+    fn change_with_descendants(
+        &self,
+        asset: &TransactionId,
+        request: &RecallRequest<'_>,
+    ) -> Result<Recall> {
         let mut sent = Vec::new();
+        self.write_freezes(&[*asset], request, &mut sent)?;
+        let recall = self.change_descendants(asset, request, &mut sent)?;
+        Ok(Recall { sent, ..recall })
+    }
+
+    fn freeze_descendants(
+        &self,
+        asset: &TransactionId,
+        request: &RecallRequest<'_>,
+        sent: &mut Vec<Sent>,
+    ) -> Result<Recall> {
+        let reason = format!("{}{RECALL_NOTE}{asset}]", request.reason);
+        let request = RecallRequest { reason: &reason, ..*request };
+        let mut powers = Powers { client: self, keys: request.keys, of_classes: HashMap::new() };
         for _ in 0..ROUNDS_MAX {
+            RequestEnd::check(request.end)?;
             let mut recall = Recall::default();
             let mut due = Vec::new();
             for descendant in self.all_descendants(asset)? {
@@ -129,62 +173,81 @@ impl Client {
                 }
             }
             if due.is_empty() {
-                return Ok(Recall { sent, ..recall });
+                return Ok(recall);
             }
-            sent.extend(self.write_freezes(&due, true, &reason, keys)?);
+            self.write_freezes(&due, &request, sent)?;
         }
         Err(PaymentError::Contended(ROUNDS_MAX).into())
     }
 
-    /// [`Client::end_recall`], for an asset that is no longer frozen.
-    #[doc(hidden)]
-    pub fn unfreeze_descendants(
+    fn unfreeze_descendants(
         &self,
         asset: &TransactionId,
-        reason: &str,
-        keys: &[Arc<SigningKey>],
+        request: &RecallRequest<'_>,
+        sent: &mut Vec<Sent>,
     ) -> Result<Recall> {
-        let mut powers = Powers { client: self, keys, of_classes: HashMap::new() };
+        RequestEnd::check(request.end)?;
         let descendants = self.all_descendants(asset)?;
-        let mut recalled = HashSet::new();
-        for descendant in &descendants {
-            if let Some(freeze) = descendant.state.frozen_by
-                && powers.may_freeze(descendant)?
-                && self.home_of(&descendant.asset.id)?.is_of_a_recall(&freeze)?
-            {
-                recalled.insert(descendant.asset.id);
-            }
-        }
+        let recalled = self.recalled_among(&descendants, request.keys)?;
+        let stopped = self.stopped_by_others(&descendants, &recalled)?;
         let mut recall = Recall::default();
         let mut due = Vec::new();
         for Relative { asset, state, .. } in &descendants {
-            if recalled.contains(&asset.id)
-                && self.is_stopped_only_by(&recalled, &asset.id, state)?
-            {
+            if recalled.contains(&asset.id) && !stopped.contains(&asset.id) {
                 due.push(asset.id);
             } else if state.frozen_by.is_some() {
                 recall.frozen.push(asset.id);
             }
         }
-        recall.sent = self.write_freezes(&due, false, reason, keys)?;
+        self.write_freezes(&due, request, sent)?;
         Ok(recall)
     }
 
-    /// Whether no ancestor is withdrawn, and none is frozen but these.
-    fn is_stopped_only_by(
-        &self,
-        recalled: &HashSet<TransactionId>,
-        asset: &TransactionId,
-        state: &AssetState,
-    ) -> Result<bool> {
-        if !state.parents_unchecked {
-            let mut frozen = state.frozen_parents.iter().map(|parent| &parent.asset_id);
-            return Ok(state.withdrawn_parents.is_empty() && frozen.all(|id| recalled.contains(id)));
+    /// Those that a recall has frozen, and that these keys may unfreeze.
+    fn recalled_among(&self, descendants: &[Relative], keys: &[Arc<SigningKey>]) -> Result<Assets> {
+        let mut powers = Powers { client: self, keys, of_classes: HashMap::new() };
+        let mut frozen = Vec::new();
+        for descendant in descendants {
+            if let Some(freeze) = descendant.state.frozen_by
+                && powers.may_freeze(descendant)?
+            {
+                frozen.push((descendant.asset.id, freeze));
+            }
         }
-        Ok(self.all_ancestors(asset)?.iter().all(|Relative { asset, state, .. }| {
-            state.withdrawn_by.is_none()
-                && (state.frozen_by.is_none() || recalled.contains(&asset.id))
-        }))
+        let recalled = self.read_each(&frozen, |client, (id, freeze)| -> Result<_> {
+            Ok(client.home_of(id)?.is_of_a_recall(freeze)?.then_some(*id))
+        });
+        recalled.into_iter().filter_map(Result::transpose).collect()
+    }
+
+    /// Has each recalled asset with an ancestor that is withdrawn, or frozen and not recalled. The state of a part names
+    /// only its nearest ancestors, so this walks the whole lineage, once.
+    fn stopped_by_others(&self, descendants: &[Relative], recalled: &Assets) -> Result<Assets> {
+        let mut lineage = Lineage::default();
+        descendants.iter().for_each(|descendant| lineage.add(descendant, recalled));
+        let upward = reachable(recalled.iter().copied(), &lineage.parents);
+        // The newest first, because its ancestors may include the others.
+        let mut seen = Assets::new();
+        let parts = descendants.iter().rev().filter(|part| upward.contains(&part.asset.id));
+        let mut outside = Vec::from_iter(parts.flat_map(|part| &part.asset.parents).copied());
+        outside.retain(|id| !lineage.parents.contains_key(id) && seen.insert(*id));
+        let states = self.read_each(&outside, |client, id| client.home_of(id)?.asset_state(id));
+        for (id, state) in outside.into_iter().zip(states) {
+            if lineage.parents.contains_key(&id) {
+                continue;
+            }
+            let state = state?;
+            let is_tainted =
+                !state.frozen_parents.is_empty() || !state.withdrawn_parents.is_empty();
+            if is_tainted || state.frozen_by.is_some() || state.withdrawn_by.is_some() {
+                lineage.stopping.push(id);
+            } else if state.parents_unchecked {
+                let ancestors = self.all_ancestors(&id)?;
+                ancestors.iter().for_each(|ancestor| lineage.add(ancestor, recalled));
+                lineage.parents.insert(id, ancestors.iter().map(|it| it.asset.id).collect());
+            }
+        }
+        Ok(lineage.made_from_stopping())
     }
 
     /// Fails if a freeze for this reason finds only that of a recall, which [`Client::end_recall`] would end.
@@ -232,32 +295,31 @@ impl Client {
         self.shards().map_or(Ok(self.clone()), |shards| shards.home(asset).cloned())
     }
 
-    /// The freezes share requests and blocks.
+    /// The freezes share requests and blocks. It adds those that are committed to `sent`.
     fn write_freezes(
         &self,
         assets: &[TransactionId],
-        frozen: bool,
-        reason: &str,
-        keys: &[Arc<SigningKey>],
-    ) -> Result<Vec<Sent>> {
+        &RecallRequest { frozen, reason, keys, end }: &RecallRequest<'_>,
+        sent: &mut Vec<Sent>,
+    ) -> Result<()> {
         let request = |asset: &TransactionId| {
             let (target, reason) = (FreezeTarget::Asset(*asset), reason.to_owned());
             let change = Change::Freeze { target, frozen, reason, otherwise: None };
-            WriteRequest::new(vec![Step { change, signers: keys.to_vec() }], None)
+            let steps = vec![Step { change, signers: keys.to_vec() }];
+            WriteRequest { end: end.cloned(), ..WriteRequest::new(steps, None) }
         };
         keys.first().ok_or(PaymentError::NoKey)?;
-        let mut sent = Vec::new();
-        for chunk in assets.chunks(FREEZES_MAX) {
+        for chunk in assets.chunks(BATCH_MAX) {
+            RequestEnd::check(end)?;
             let requests = chunk.iter().map(request).collect();
             let outcomes = match self.shards() {
                 Some(shards) => shards.write_each(requests),
                 None => self.write_each(requests),
             };
-            for outcome in outcomes {
-                sent.extend(outcome?);
-            }
+            sent.extend(outcomes.iter().flatten().flatten());
+            outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
         }
-        Ok(sent)
+        Ok(())
     }
 
     fn whole_lineage(&self, asset: &TransactionId, direction: Direction) -> Result<Vec<Relative>> {
@@ -282,6 +344,38 @@ impl Client {
         };
         pages.at_least(height).items().collect()
     }
+}
+
+impl Lineage {
+    fn add(&mut self, Relative { asset, state, .. }: &Relative, recalled: &Assets) {
+        self.parents.insert(asset.id, asset.parents.clone());
+        if state.withdrawn_by.is_some()
+            || state.frozen_by.is_some() && !recalled.contains(&asset.id)
+        {
+            self.stopping.push(asset.id);
+        }
+    }
+
+    fn made_from_stopping(&self) -> Assets {
+        let mut children = Edges::new();
+        for (child, parents) in &self.parents {
+            parents.iter().for_each(|parent| children.entry(*parent).or_default().push(*child));
+        }
+        let first = self.stopping.iter().filter_map(|id| children.get(id)).flatten().copied();
+        reachable(first, &children)
+    }
+}
+
+/// These assets, and all to which edges lead from them.
+fn reachable(first: impl Iterator<Item = TransactionId>, edges: &Edges) -> Assets {
+    let mut found = Assets::new();
+    let mut pending = Vec::from_iter(first);
+    while let Some(id) = pending.pop() {
+        if found.insert(id) {
+            pending.extend(edges.get(&id).into_iter().flatten());
+        }
+    }
+    found
 }
 
 /// Whether some keys may freeze the assets of each version of a class.

@@ -59,7 +59,7 @@ struct Replaced {
     held: Unspent,
     /// The key that signs in place of the owner.
     editor: Option<PublicKey>,
-    /// Its data, if that was read already.
+    /// Its data, unless that is erased or pruned, or the update is a deletion.
     data: Option<String>,
 }
 
@@ -199,9 +199,27 @@ impl Client {
 
     /// The same without signatures, for [`Client::bind`] or [`Prepared::sign`].
     pub fn prepare_update(&self, update: &Update, owners: &[PublicKey]) -> Result<Prepared> {
+        self.next_revision(update, self.replaced(update, owners)?)
+    }
+
+    /// Makes the reads of [`Self::prepare_update`].
+    pub(crate) fn read_for_update(&self, update: &Update, owners: &[PublicKey]) -> Result<()> {
+        let replaced = self.replaced(update, owners)?;
+        // Nothing has checked yet that the seals cover no unique value.
+        if update.seals.is_empty() {
+            self.claims_of(update, &replaced)?;
+        }
+        Ok(())
+    }
+
+    fn replaced(&self, update: &Update, owners: &[PublicKey]) -> Result<Replaced> {
         let Update { record, replaces, .. } = update;
         self.writable_chain()?;
         self.current_height()?;
+        self.announce(|| {
+            let data = update.data.as_ref().map(|_| self.record_revision(record, *replaces));
+            (data, self.standing(record), self.confirmed_class_of_asset(record))
+        });
         let owned = self.owned_share(record, owners)?;
         let standing = self.standing(record)?;
         // The confirmed class says which values are unique, and so are sent in clear for their claims.
@@ -226,11 +244,23 @@ impl Client {
         let held = held.ok_or(TermsError::NotOwner(*record))?;
         let versions = self.versions_for(update, class, Some(&standing))?;
         let versions = versions.expect("the standing is given");
-        let rules = standing.rules;
-        self.next_revision(update, Replaced { versions, rules, held, editor, data: None })
+        let data = if update.data.is_some() { self.replaced_data(update)? } else { None };
+        Ok(Replaced { versions, rules: standing.rules, held, editor, data })
     }
 
-    /// The same by three reads. `None` unless the owners replace the last revision, and that can be read.
+    /// The term `claims` of an update.
+    fn claims_of(&self, update: &Update, replaced: &Replaced) -> Result<Vec<u32>> {
+        let Some(data) = &update.data else { return Ok(Vec::new()) };
+        let class = replaced.versions.named.reference();
+        match &replaced.data {
+            Some(earlier) if keeps_values((&class, &replaced.rules), earlier, data) => {
+                Ok(vec![0; class.unique.len()])
+            }
+            _ => self.seen_claims((&class, &replaced.rules), Some(update.record), data),
+        }
+    }
+
+    /// [`Self::prepare_update`] by three reads. `None` unless the owners replace the last revision, and that can be read.
     fn prepare_usual_update(
         &self,
         update: &Update,
@@ -253,7 +283,6 @@ impl Client {
 
     fn next_revision(&self, update: &Update, replaced: Replaced) -> Result<Prepared> {
         let Update { record, replaces, data, seals, unchanged, .. } = update;
-        let Replaced { versions, rules, held, editor, data: earlier } = replaced;
         let chain = Some(self.writable_chain()?);
         let given = checked_metadata(&update.metadata)?;
         // A record that was read and edited still has the envelopes of its last revision, which no schema takes.
@@ -262,10 +291,13 @@ impl Client {
         {
             return Err(SealError::SealedAlready(path.join(".")).into());
         }
+        let versions = Some(&replaced.versions);
         let protection =
-            self.protection_of((data.as_deref(), given), Some(&versions), seals)?.of_revision();
-        let class = versions.named.reference();
+            self.protection_of((data.as_deref(), given), versions, seals)?.of_revision();
         let mut own = RegisterTerms::default();
+        own.claims = self.claims_of(update, &replaced)?;
+        let Replaced { versions, rules, held, editor, data: earlier } = replaced;
+        let class = versions.named.reference();
         let output = [Share { amount: 1, condition: held.spend.condition.clone() }];
         let spend = match editor {
             Some(editor) => {
@@ -274,14 +306,6 @@ impl Client {
             }
             None => held.spend,
         };
-        if let Some(data) = data {
-            own.claims = match &earlier {
-                Some(earlier) if keeps_values((&class, &rules), earlier, data) => {
-                    vec![0; class.unique.len()]
-                }
-                _ => self.seen_claims((&class, &rules), Some(*record), data)?,
-            };
-        }
         own.revision = Some(Revision { number: replaces + 1, class });
         (own.register, own.unchanged) = (rules.repeated(), unchanged.clone());
         let terms = Terms { chain, retire: data.is_none().then_some(0), ..Terms::default() };
@@ -290,10 +314,6 @@ impl Client {
         let metadata = metadata.and_then(|it| add_salt(&it, clock::random()));
         let draft = metadata.and_then(|it| build::prepare(*record, &it, &[spend], &output));
         let prepared = protection.apply(draft.map_err(PaymentError::Build)?, None)?;
-        let earlier = match earlier {
-            None if data.is_some() => self.replaced_data(update)?,
-            known => known,
-        };
         if let Some(earlier) = &earlier {
             check_stays_sealed(earlier, *replaces, &prepared)?;
         }

@@ -14,6 +14,7 @@ use cairn_ledger::{idempotency::IdempotencyKey, json::Value};
 use crate::{
     AuthorityAct, Client, Condition, Error, Operation, Parsed, PublicKey, Result, Sent, Share,
     SigningKey, TermsError, TransactionId, Transfer,
+    escrow::escrows_in,
     idempotency::Earlier,
     moves::public_keys,
     sending::checked_metadata,
@@ -189,6 +190,7 @@ impl Client {
         if payment.inputs().iter().any(|it| it.fulfils != payment.inputs()[0].fulfils) {
             return Err(reversal.impossible("it has several payers"));
         }
+        self.announce(|| self.standing(&payment.asset()));
         let payer = self.payer_of(&payment)?;
         let mut received = received_in(&payment);
         received.retain(|key, _| Condition::Ed25519(*key) != payer);
@@ -213,14 +215,13 @@ impl Client {
     /// The owner of a transfer's inputs. A claim is signed by its receiver, and was paid by the sender of the escrow.
     fn payer_of(&self, payment: &Parsed) -> Result<Condition> {
         let spent = payment.inputs()[0].spends.expect("each input of a transfer spends an output");
-        let escrows = match self.escrowed_by(&spent.transaction) {
+        let maker = match self.current_transaction(&spent.transaction) {
             Err(error) if error.is_pruned() => return plain_payer(payment).ok_or(error),
             found => found?,
         };
-        if let Some(escrow) = escrows.iter().find(|it| it.output == spent) {
+        if let Some(escrow) = escrows_in(&maker).iter().find(|it| it.output == spent) {
             return Ok(Condition::Ed25519(escrow.sender));
         }
-        let maker = self.transaction(&spent.transaction)?;
         Ok(output_of(&maker, spent.index, payment.asset())?.spend.condition)
     }
 
@@ -244,6 +245,9 @@ impl Client {
             let mut others = self.each_alone().skip(1);
             Ok(others.find_map(|other| Earlier::find(&other, &key, height).ok()).flatten())
         };
+        for key in &authority {
+            self.announce(|| find(*key, &reversal.name_for_authority(debt)));
+        }
         let mut repaid = Repaid { left: debt.share.amount, completion: None, next: 1 };
         while repaid.left > 0
             && repaid.next <= REPAYMENT_KEYS
@@ -269,8 +273,9 @@ impl Client {
         else {
             return Ok(keys);
         };
-        for version in class.version..=self.current_class(&class.name)?.version {
-            let authority = self.register_rules(&class.name, version)?.authority;
+        let current = self.class(&class.name)?.map_or(0, |current| current.version);
+        for version in class.version..=current.max(class.version) {
+            let authority = self.known_register_rules(&class.name, version)?.authority;
             keys.extend(authority.into_iter().flat_map(|it| it.keys));
         }
         Ok(keys)
@@ -284,7 +289,7 @@ impl Client {
         members.push((REVERSES.into(), Value::String(reversal.payment.to_string().into())));
         members.sort_by(|(left, _), (right, _)| left.cmp(right));
         let named = Value::Object(members);
-        let schema = self.class_of_asset(asset)?.and_then(|it| it.metadata_schema);
+        let schema = self.confirmed_class_of_asset(asset)?.and_then(|it| it.metadata_schema);
         Ok(if schema.is_none_or(|it| it.check(&named, "metadata").is_ok()) {
             text_of(&named)
         } else {

@@ -113,8 +113,9 @@ impl Shards {
     }
 
     fn of(set: &Arc<ShardSet>) -> Self {
-        let client =
-            |(index, shared)| Client(shared, Some(Membership { set: Arc::clone(set), index }));
+        let client = |(index, shared)| {
+            Client(shared, Some(Membership { set: Arc::clone(set), index }), None)
+        };
         Self(set.connections.iter().cloned().enumerate().map(client).collect())
     }
 

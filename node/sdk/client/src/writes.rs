@@ -10,6 +10,7 @@
 //! A *lone transfer*, that of [`Client::transfer`], is a request of one step. It has the bytes that the other libraries
 //! write, so a repetition is recognised by its content, and not by a name. `transfer::payer` pays it where no chain can.
 
+mod ahead;
 pub mod closing;
 pub mod offers;
 mod queue;

@@ -117,7 +117,7 @@ fn double_spend_by_itself(id: TransactionId, bytes: Arc<[u8]>) -> Option<Refusal
 }
 
 /// `GET /api/v1/transactions/{id}`.
-pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
+pub(crate) async fn one(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
     respond(get_transaction(&api, &id).await)
 }
 

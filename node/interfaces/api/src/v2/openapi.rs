@@ -15,9 +15,9 @@ use serde_json::{Value, json};
 use utoipa::{IntoResponses, OpenApi};
 
 use super::{
-    accounts, assets, batch, blocks, classes, digests, erasures, federation, feed, idempotency,
-    lineage, links, lookups, motions, moves, parameters::QueryParameters, policy, receipts,
-    records, related, select, standing, stream, transactions,
+    accounts, assets, batch, blocks, bulk, classes, digests, erasures, federation, feed,
+    idempotency, lineage, links, lookups, motions, moves, parameters::QueryParameters, policy,
+    receipts, records, related, select, standing, stream, transactions,
 };
 use crate::{ApiState, PathSegment, certified, error::ApiError, json_text};
 
@@ -121,6 +121,7 @@ const SEARCH_ROUTES: [&str; 12] = [
         classes::unique_value,
         classes::unique_values,
         lookups::many,
+        bulk::many,
         policy::in_force,
         policy::votes,
         policy::proposals,

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use cairn_client::{
     AuthorityAct, Condition, Create, Error, ErrorCode, FreezeTarget, OutputReference, PublicKey,
-    Sent, SigningKey, Subject, TransactionId,
+    RecallRequest, Sent, SigningKey, Subject, TransactionId,
+    api::TransactionStatus,
     writes::{Change, Step},
 };
 
@@ -161,13 +162,9 @@ fn freeze_state(call: &Call<'_>, frozen: bool, sent: Vec<Sent>) -> Answer {
         state = state.committed(written);
     }
     if call.body.boolean("descendants") == Some(true) {
-        state = state.and(recall(call, frozen).map_err(|mut rejection| {
-            rejection.0.detail = format!(
-                "the asset itself has this state, and perhaps not all that was made from it; repeat the request: {}",
-                rejection.0.detail
-            );
-            rejection
-        })?);
+        let mut changed = Vec::new();
+        let recall = recall(call, frozen, &mut changed);
+        state = state.and(recall.map_err(|cause| unfinished(cause, changed.len()))?);
     } else if frozen && call.body.has("asset") {
         // An error must not hide that the freeze is committed.
         let unreached = not_stopped(call);
@@ -180,8 +177,8 @@ fn freeze_state(call: &Call<'_>, frozen: bool, sent: Vec<Sent>) -> Answer {
     Ok(Reply { sent, ..Reply::of(state) })
 }
 
-/// Gives the descendants of the asset its state.
-fn recall(call: &Call<'_>, frozen: bool) -> Result<Object, Rejection> {
+/// Gives the descendants of the asset its state, and adds their freezes or ends to `changed`.
+fn recall(call: &Call<'_>, frozen: bool, changed: &mut Vec<Sent>) -> Result<Object, Rejection> {
     let asset = call.asset_id(&call.body, "asset")?;
     let home = call.ledger.home(&asset)?;
     home.current_height()?;
@@ -190,15 +187,23 @@ fn recall(call: &Call<'_>, frozen: bool) -> Result<Object, Rejection> {
         return Ok(Object::default());
     }
     let (reason, keys) = (call.body.required("reason")?, signers(call, "authority")?);
-    let recall = if frozen {
-        home.freeze_descendants(&asset, reason, &keys)?
-    } else {
-        home.unfreeze_descendants(&asset, reason, &keys)?
-    };
+    let request = RecallRequest { frozen, reason, keys: &keys, end: Some(call.end) };
+    let recall = home.change_descendants(&asset, &request, changed)?;
     Ok(Object::default()
-        .json("changed_descendants", &recall.sent.len())
+        .json("changed_descendants", &changed.len())
         .ids("frozen_descendants", &recall.frozen)
         .ids("unreached", &recall.unreached))
+}
+
+/// The rejection of a recall, or of its end, that has changed so many descendants before it failed.
+fn unfinished(mut cause: Rejection, changed: usize) -> Rejection {
+    cause.0.detail = format!(
+        "the asset itself has this state, and this request has given it to {changed} of its descendants. Others may \
+         lack it, so repeat the request: {}",
+        cause.0.detail
+    );
+    cause.0.outcome = Some(TransactionStatus::Unknown);
+    cause
 }
 
 const UNREACHED_MAX: usize = 100;

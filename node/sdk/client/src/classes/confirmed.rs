@@ -70,11 +70,15 @@ impl Client {
     /// The current version of a class, if that is later than this one.
     pub(crate) fn later_version(&self, own: &Class) -> Result<Option<Class>> {
         let name = &own.name;
-        let found = self.listed_class(name, None)?;
-        let listed = self.parsed_class(Some(found))?.expect("the class was found");
-        let current = self.confirmed_current_class(name, listed)?;
-        self.remember_class(&current);
-        self.confirmed_classes().listed.insert(name.clone(), (current.version, Stopwatch::start()));
+        let current = self.class_of_snapshot(name, || {
+            let found = self.listed_class(name, None)?;
+            let listed = self.parsed_class(Some(found))?.expect("the class was found");
+            let current = self.confirmed_current_class(name, listed)?;
+            self.remember_class(&current);
+            let listed = (current.version, Stopwatch::start());
+            self.confirmed_classes().listed.insert(name.clone(), listed);
+            Ok(current)
+        })?;
         Ok(Some(current).filter(|it| it.version > own.version))
     }
 

@@ -163,12 +163,14 @@ impl Client {
             && let Ok(Some(newest)) = self.first_shard().class(name)
         {
             let since = Stopwatch::start();
-            while self.class(name)?.is_none_or(|own| own.version < newest.version) {
+            let shard = self.without_view();
+            while shard.class(name)?.is_none_or(|own| own.version < newest.version) {
                 if since.elapsed() > CLASS_WITHIN {
                     return Err(ShardError::ClassBehind(self.label(), name.to_owned()).into());
                 }
                 thread::sleep(PAUSE);
             }
+            return shard.current_class(name);
         }
         self.current_class(name)
     }

@@ -1,10 +1,11 @@
 //! Makes requests on their shards.
 //!
 //! `placement` gives a request its shard, `keys` looks for its idempotency key on the others, `funding` brings the
-//! payers' shares there, and `authority` has the acts and freezes, which concern every shard. `transfers` places and
+//! payers' shares there, and `authority` and `freezes` have the writes that concern every shard. `transfers` places and
 //! funds a lone transfer, which follows its payer's balance.
 
 mod authority;
+mod freezes;
 mod funding;
 mod keys;
 mod placement;
@@ -57,7 +58,11 @@ impl Shards {
         self.refuse_used_keys(&requests, &mut places, is_down);
         let mut outcomes = BTreeMap::new();
         let mut run = Run::default();
+        let mut freezes = Vec::new();
         for (number, (request, place)) in requests.into_iter().zip(places).enumerate() {
+            if !matches!(place, Ok(Place::Everywhere)) {
+                outcomes.extend(self.write_freezes(mem::take(&mut freezes)));
+            }
             let outcome = match place {
                 Ok(Place::Shard(shard)) => match self.placed(number, shard, request) {
                     Ok(placed) => {
@@ -69,14 +74,20 @@ impl Shards {
                     }
                     Err(error) => Err(error),
                 },
+                Ok(Place::Everywhere) => {
+                    outcomes.extend(self.write_run(mem::take(&mut run)));
+                    freezes.push((number, request));
+                    continue;
+                }
                 Ok(Place::ByAuthority) => {
                     outcomes.extend(self.write_run(mem::take(&mut run)));
-                    self.write_as_authority(request)
+                    self.write_act(request)
                 }
                 Err(error) => Err(error),
             };
             outcomes.insert(number, outcome);
         }
+        outcomes.extend(self.write_freezes(freezes));
         outcomes.extend(self.write_run(run));
         outcomes.into_values().collect()
     }

@@ -89,12 +89,16 @@ impl WriteRequest {
 }
 
 impl Client {
-    /// The present state of a payment to this receiver. This client must be that of the payment's shard.
+    /// The present state of a payment to this receiver. This client must be that of the payment's shard. The calls of all
+    /// threads share requests.
     pub fn refundable(&self, reversal: Reversal, receiver: PublicKey) -> Result<Refundable> {
         let reversal = reversal.receiver(receiver);
-        let debt = self.debt_of(&reversal, &[])?;
-        let repaid = self.repaid(&reversal, &debt, &self.standing(&debt.asset)?, true)?;
-        Ok(Refundable { reversal, debt, repaid })
+        let read = |client: &Self, reversal: &Reversal| -> Result<Refundable> {
+            let debt = client.debt_of(reversal, &[])?;
+            let repaid = client.repaid(reversal, &debt, &client.standing(&debt.asset)?, true)?;
+            Ok(Refundable { reversal: reversal.clone(), debt, repaid })
+        };
+        self.read_each(&[reversal], read).remove(0)
     }
 
     /// The steps that pay back an amount, by default all that is left. The last is the transfer. If another refund

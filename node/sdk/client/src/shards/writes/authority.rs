@@ -1,4 +1,4 @@
-//! Freezes, which every shard needs, and acts, which go where the shares are.
+//! Acts of an authority, which go where the shares are.
 
 use cairn_ledger::ids::ChainId;
 use serde::Deserialize;
@@ -6,114 +6,21 @@ use serde_json::json;
 
 use super::placement::are_committed;
 use crate::{
-    AuthorityAct, Client, Create, Error, FreezeTarget, NamedRequest, PaymentError, Result, Sent,
-    ShardError, Shards, SigningKey, Subject, TermsError, TransactionId,
-    shards::{
-        merged::at_once,
-        placement::{CHOICES_MAX, EARLIER_RUN},
-    },
+    AuthorityAct, Client, Create, Error, NamedRequest, Result, ShardError, Shards, Subject,
+    TermsError, TransactionId,
+    shards::{merged::at_once, placement::EARLIER_RUN},
     writes::{Change, Outcome, Step, WriteRequest},
 };
 
-/// A freeze or its end, after the shard that decides it has taken it.
-struct Decided<'a> {
-    leader: &'a Client,
-    class: String,
-    subject: Subject,
-    reason: &'a str,
-    keys: Vec<&'a SigningKey>,
-}
-
 impl Shards {
-    /// Makes a request whose only step is a freeze or an act.
-    pub(super) fn write_as_authority(&self, request: WriteRequest) -> Outcome {
-        match &request.steps[0].change {
-            Change::Freeze { target, frozen, reason, .. } => {
-                self.write_freeze(&request, target, *frozen, reason)
-            }
-            Change::Act(act) => {
-                let shard = self.for_act(&request, act)?;
-                let placed = self.placed(0, shard, request)?;
-                placed.at_home(placed.write())
-            }
-            _ => unreachable!("only freezes and acts are placed by their authority"),
-        }
-    }
-
-    /// One shard takes the request with its key: the asset's home, or the first. The others then get the state of that
-    /// shard. So a repetition completes a freeze, and undoes no later request.
-    fn write_freeze(
-        &self,
-        request: &WriteRequest,
-        target: &FreezeTarget,
-        frozen: bool,
-        reason: &str,
-    ) -> Outcome {
-        let (leader, stays_at_home) = match target {
-            FreezeTarget::Asset(asset) => {
-                let home = self.home(asset)?;
-                (home, home.standing(asset)?.rules.stays_at_home())
-            }
-            FreezeTarget::Key(..) => (self.first(), false),
+    /// Makes a request whose only step is an act.
+    pub(super) fn write_act(&self, request: WriteRequest) -> Outcome {
+        let Change::Act(act) = &request.steps[0].change else {
+            unreachable!("only acts are placed by their shares")
         };
-        let mut sent = leader.write(request.clone())?;
-        if stays_at_home {
-            return Ok(sent);
-        }
-        let keys = Vec::from_iter(request.steps[0].signers.iter().map(|key| &**key));
-        let mut copies = Vec::new();
-        let copied = leader.freeze_subject(target).and_then(|(class, subject)| {
-            self.copy_freeze(&Decided { leader, class, subject, reason, keys }, frozen, &mut copies)
-        });
-        if sent.is_empty() {
-            sent.extend(copies.into_iter().next());
-        }
-        match (copied, sent.first()) {
-            (Ok(()), _) => Ok(sent),
-            (Err(error), Some(written)) => Err(error.leaves_unknown(written.id)),
-            (Err(error), None) => Err(error),
-        }
-    }
-
-    fn copy_freeze(
-        &self,
-        decided: &Decided<'_>,
-        wanted: bool,
-        copies: &mut Vec<Sent>,
-    ) -> Result<()> {
-        let Decided { leader, class, subject, reason, keys } = decided;
-        let is_frozen = || {
-            leader.agreed_or_proven("the freeze", |node| {
-                node.current_height()?;
-                Ok(node.freezes(class, *subject)?.frozen)
-            })
-        };
-        if is_frozen()? != wanted {
-            return Ok(());
-        }
-        let others =
-            Vec::from_iter(self.all().iter().filter(|shard| shard.index() != leader.index()));
-        let mut frozen = wanted;
-        for _ in 0..CHOICES_MAX {
-            let copy = |shard: &Client| {
-                let local = match subject {
-                    Subject::Asset(asset) => Subject::Asset(self.id_on(shard, asset)?),
-                    key => *key,
-                };
-                shard.newest_class(class)?;
-                shard.set_frozen((class, local), frozen, reason, keys)
-            };
-            let outcomes =
-                at_once(&others, |shard| copy(shard).map_err(|cause| shard.needed(cause)));
-            copies.extend(outcomes.iter().flatten().flatten().copied());
-            outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
-            // A later request may have passed the other shards before these copies.
-            if is_frozen()? == frozen {
-                return self.check_complete();
-            }
-            frozen = !frozen;
-        }
-        Err(PaymentError::Contended(CHOICES_MAX).into())
+        let shard = self.for_act(&request, act)?;
+        let placed = self.placed(0, shard, request)?;
+        placed.at_home(placed.write())
     }
 
     /// A shard on which the owner has the whole amount. Frozen shares cannot move.

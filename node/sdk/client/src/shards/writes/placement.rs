@@ -11,7 +11,9 @@ use crate::{
 /// Where a request is made.
 pub(super) enum Place<'a> {
     Shard(&'a Client),
-    /// A lone freeze, or a lone act that does not say where the shares are.
+    /// A lone freeze.
+    Everywhere,
+    /// A lone act that does not say where the shares are.
     ByAuthority,
 }
 
@@ -71,7 +73,7 @@ impl<'a> Placer<'a> {
             return self.shards.having(&payment).map(Place::Shard);
         }
         match steps {
-            [Step { change: Change::Freeze { .. }, .. }] => return Ok(Place::ByAuthority),
+            [Step { change: Change::Freeze { .. }, .. }] => return Ok(Place::Everywhere),
             [Step { change: Change::Act(act), .. }]
                 if act.named.is_none()
                     && act.reverses.is_none()

@@ -34,8 +34,10 @@ impl Round<'_> {
         if !draft.takes(&request.write.steps) {
             return Ok(Signing::Later);
         }
+        let later = self.requests.iter().map(|later| &later.write);
+        draft.ahead.advance(self.client, &request.write, later, &draft.classes);
         request.complete(self.client)?;
-        if let Some(own) = self.with_own_keys(request)? {
+        if let Some(own) = self.with_own_keys(request, draft)? {
             return Ok(Signing::Done(vec![own]));
         }
         let Some(spent) = self.inputs(request, draft)? else { return Ok(Signing::Later) };
@@ -91,9 +93,10 @@ impl Round<'_> {
 
     /// Fails if the idempotency key of a transfer is used, unless that is the only step, and this request has sent it.
     /// The lookup has seen to a lone transfer.
-    fn with_own_keys(&self, request: &QueuedRequest) -> Result<Option<Sent>> {
+    fn with_own_keys(&self, request: &QueuedRequest, draft: &ChainDraft) -> Result<Option<Sent>> {
+        let client = draft.ahead.client(self.client);
         for payment in request.payments().filter(|_| !request.is_lone_transfer) {
-            let Some(earlier) = payment.earlier(self.client, Height(0), None)? else { continue };
+            let Some(earlier) = payment.earlier(client, Height(0), None)? else { continue };
             if request.write.steps.len() == 1 && request.sent.contains(&earlier.sent.id) {
                 return Ok(Some(Sent { resubmitted: false, ..earlier.sent }));
             }
@@ -112,7 +115,7 @@ impl Round<'_> {
         let step = &request.write.steps[at];
         for _ in 0..PASSES_MAX {
             let error = match step.prepare_until(
-                self.client,
+                draft.ahead.client(self.client),
                 request.terms[at].as_ref(),
                 request.until,
                 &mut draft.classes,

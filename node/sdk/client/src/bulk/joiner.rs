@@ -1,0 +1,109 @@
+//! Sends the reads of many threads as one request. While a request is on its way, further reads wait for the next one,
+//! so each is answered after it was asked.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::{Arc, Condvar, Mutex, OnceLock, PoisonError},
+};
+
+use cairn_api_types::bulk::{BULK_READS_MAX, BulkAnswer, BulkAnswers, BulkRead, BulkReads};
+
+use super::{Question, Validator, lock};
+use crate::{
+    Client, Error, ErrorCode,
+    http::{BodyKind, Response},
+};
+
+/// The responses to the questions that a validator has taken; `None` for one that is too large. A failure has an error
+/// only if single reads would get it too.
+type Batch = Result<HashMap<Question, Option<Response>>, Option<Error>>;
+
+/// The reads that wait.
+#[derive(Default)]
+pub(crate) struct Joiner {
+    lines: Mutex<HashMap<Validator, Line>>,
+    /// Notified when a batch has ended.
+    ended: Condvar,
+}
+
+#[derive(Default)]
+struct Line {
+    /// Those of the next batch.
+    questions: HashSet<Question>,
+    next: Arc<OnceLock<Batch>>,
+    /// Whether a batch is on its way.
+    is_busy: bool,
+}
+
+/// The right to send a batch. Dropping it ends that batch, also in a panic.
+struct Turn<'a> {
+    joiner: &'a Joiner,
+    validator: Validator,
+    batch: &'a OnceLock<Batch>,
+}
+
+impl Client {
+    /// Returns the ended batch that has had these questions. `asked` is the client of the validator.
+    pub(super) fn ask_together(
+        &self,
+        validator: Validator,
+        asked: &Self,
+        questions: &[Question],
+    ) -> Arc<OnceLock<Batch>> {
+        let joiner = &self.0.state.joiner;
+        let mut lines = lock(&joiner.lines);
+        let line = lines.entry(validator).or_default();
+        line.questions.extend(questions.iter().cloned());
+        let batch = Arc::clone(&line.next);
+        while batch.get().is_none() && lines[&validator].is_busy {
+            lines = joiner.ended.wait(lines).unwrap_or_else(PoisonError::into_inner);
+        }
+        if batch.get().is_none() {
+            let line = lines.insert(validator, Line { is_busy: true, ..Line::default() });
+            drop(lines);
+            let _turn = Turn { joiner, validator, batch: &batch };
+            asked.advance_to(self.seen_height());
+            let questions = Vec::from_iter(line.unwrap_or_default().questions);
+            batch.get_or_init(|| asked.post_reads(&questions));
+        }
+        batch
+    }
+
+    fn post_reads(&self, questions: &[Question]) -> Batch {
+        let read = |Question { target, body }: &Question| BulkRead {
+            target: target.clone(),
+            body: body.as_ref().and_then(|body| serde_json::from_slice(body).ok()),
+        };
+        let mut responses = HashMap::new();
+        for questions in questions.chunks(BULK_READS_MAX) {
+            let reads = BulkReads { reads: questions.iter().map(read).collect() };
+            let body = serde_json::to_vec(&reads).expect("all names are texts");
+            let path = format!("/api/v2/reads?min_height={}", self.seen_height());
+            let whole = self.post(&path, BodyKind::Json, &body).map_err(Some)?;
+            if !whole.is_success() {
+                // The request has used up its retries. A single read corrects a height that the chain lacks.
+                let is_outage =
+                    whole.retry_after.is_some() && !whole.has_code(&ErrorCode::HeightNotReached);
+                return Err(is_outage.then(|| whole.error()));
+            }
+            let Ok(BulkAnswers { answers }) = whole.json() else { return Err(None) };
+            let head = Response { body: Vec::new(), ..whole };
+            for (question, BulkAnswer { status, height, body }) in questions.iter().zip(answers) {
+                let response = body.map(|body| {
+                    let body = body.get().as_bytes().to_vec();
+                    Response { status, height: Some(height), body, ..head.clone() }
+                });
+                responses.insert(question.clone(), response);
+            }
+        }
+        Ok(responses)
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.batch.get_or_init(|| Err(None));
+        lock(&self.joiner.lines).entry(self.validator).or_default().is_busy = false;
+        self.joiner.ended.notify_all();
+    }
+}

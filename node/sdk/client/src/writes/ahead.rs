@@ -1,0 +1,92 @@
+//! Reads in bulk what the next requests of a round need for their drafts.
+
+use std::collections::HashSet;
+
+use super::{Change, Step, WriteRequest};
+use crate::{Client, Height, Result, Reversal, create::KnownClasses, idempotency::Earlier};
+
+/// The number of requests for which a round reads at first. A request that has to wait for the next round wastes the
+/// reads of those after it, so each further window is only [`WINDOW_GROWTH`] times as large.
+const WINDOW_FIRST: usize = 64;
+const WINDOW_GROWTH: usize = 4;
+
+/// The answers for a window of requests.
+#[derive(Default)]
+pub(super) struct ReadAhead {
+    /// The client that has them.
+    view: Option<Client>,
+    /// The most requests of the last window.
+    window: usize,
+    /// How many of its requests have not had their turn.
+    left: usize,
+    /// Whether the present request reads from the view.
+    is_used: bool,
+}
+
+impl ReadAhead {
+    /// Gives the turn to the next request. `later` are those that follow it.
+    pub(super) fn advance<'a>(
+        &mut self,
+        client: &Client,
+        request: &'a WriteRequest,
+        later: impl Iterator<Item = &'a WriteRequest>,
+        classes: &KnownClasses,
+    ) {
+        let has_reads = |step: &&Step| step.has_reads(client, classes);
+        // An act reads again after the merges that it has committed.
+        self.is_used = request.steps.iter().any(|step| has_reads(&step))
+            && !request.steps.iter().any(|step| matches!(step.change, Change::Act(_)));
+        if self.is_used && self.left == 0 {
+            self.window = (self.window * WINDOW_GROWTH).max(WINDOW_FIRST);
+            let requests = Vec::from_iter([request].into_iter().chain(later).take(self.window));
+            self.left = requests.len();
+            // The second update of a record has to wait for the first.
+            let mut records = HashSet::new();
+            let is_in_round = |step: &&Step| match &step.change {
+                Change::Update(update) => records.insert(update.record),
+                _ => true,
+            };
+            let steps =
+                requests.into_iter().flat_map(|request| &request.steps).take_while(is_in_round);
+            let steps = Vec::from_iter(steps.filter(has_reads));
+            // The draft meets any error again.
+            self.view = (steps.len() > 1)
+                .then(|| client.read_ahead(&steps, |view, step| drop(step.read(view, classes))));
+        }
+        self.left = self.left.saturating_sub(1);
+    }
+
+    /// The client with which the present request reads.
+    pub(super) fn client<'a>(&'a self, plain: &'a Client) -> &'a Client {
+        self.view.as_ref().filter(|_| self.is_used).unwrap_or(plain)
+    }
+}
+
+impl Step {
+    /// Whether it needs a read that no other step can share.
+    fn has_reads(&self, client: &Client, classes: &KnownClasses) -> bool {
+        match &self.change {
+            Change::Update(_) | Change::Freeze { .. } => true,
+            // The key of a refund is not among those that the round has looked up.
+            Change::Transfer(transfer) => {
+                transfer.idempotency_key.as_deref().and_then(Reversal::payment_in).is_some()
+            }
+            Change::Create(creation) => classes.leave_reads_for(client, creation),
+            _ => false,
+        }
+    }
+
+    /// Makes those reads.
+    fn read(&self, client: &Client, classes: &KnownClasses) -> Result<()> {
+        match (&self.change, self.own_key()) {
+            (Change::Update(update), _) => client.read_for_update(update, &self.public_keys()),
+            (Change::Freeze { target, frozen, reason, .. }, _) => {
+                let (class, subject) = client.freeze_subject(target)?;
+                client.next_freeze_number((&class, subject), *frozen, reason).map(drop)
+            }
+            (Change::Create(creation), _) => classes.read_for(client, creation),
+            (_, Some(key)) => Earlier::find(client, &key, Height(0)).map(drop),
+            (_, None) => Ok(()),
+        }
+    }
+}
