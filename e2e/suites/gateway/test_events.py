@@ -1,6 +1,7 @@
 """An audit trail: events as log shippers send them, and the queries of an auditor."""
 
 import gzip
+import hashlib
 import json
 from pathlib import Path
 from urllib.parse import urlencode
@@ -121,19 +122,51 @@ class Events(Shipping):
         self.assertEqual((answer.status, answer.headers["Content-Type"], answer.text), (200, *protobuf.values(), ""))
         self.assertCountEqual(self.rows("otlp"), [{"body": f"line {n}"} for n in range(4)])
 
-    def test_another_event_under_a_used_id_is_written_once_unless_the_first_is_erased(self) -> None:
+    def test_another_event_under_a_used_id_is_written_once_and_an_erased_one_never_again(self) -> None:
         self.declared("restart", erasure={"by": ["issuer"]})
         before = [{"host": "a", "seq": seq, "action": "login"} for seq in (1, 2, 3)]
         after = [{"host": "a", "seq": seq, "action": "export"} for seq in (1, 2, 3, 4)]
         self.ship("restart", json.dumps(before), "host,seq")
-        answer = self.ship("restart", json.dumps(after), "host,seq")
-        self.assertEqual((self.counts(answer), answer.json["id_reused"]), ([4, 0, 0], 3))
+        self.assertEqual(self.counts(self.ship("restart", json.dumps(after), "host,seq")), [4, 0, 0])
         self.assertEqual(self.counts(self.ship("restart", json.dumps(after + before), "host,seq")), [0, 7, 0])
         self.assertCountEqual(self.rows("restart"), before + after)
         for condition in ('asset.seq = 1 and asset.action = "login"', 'asset.seq = 2 and asset.action = "export"'):
             self.erase(self.items("assets", filter=condition, **{"class": "restart"})[0]["id"])
-        again = [*before, *after, before[0] | {"received": "later"}]
-        self.assertEqual(self.counts(self.ship("restart", json.dumps(again), "host,seq")), [0, 8, 0])
+        third = [{"host": "a", "seq": seq, "action": "logout"} for seq in (1, 2)]
+        for counts in ([2, 7, 0], [0, 9, 0]):
+            self.assertEqual(self.counts(self.ship("restart", json.dumps(before + after + third), "host,seq")), counts)
+        readable = [row for row in self.rows("restart") if row]
+        self.assertCountEqual(readable, [*before[1:], after[0], *after[2:], *third])
+
+    def test_an_erased_record_of_otlp_does_not_return_when_it_is_observed_again(self) -> None:
+        self.declared("observed", erasure={"by": ["issuer"]})
+
+        def ship(observed: int) -> list[int]:
+            record = {"timeUnixNano": "1", "observedTimeUnixNano": str(observed), "body": {"stringValue": "bob"}}
+            logs = {"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]}
+            return self.counts(self.ship("observed", json.dumps(logs), "time"))
+
+        self.assertEqual([ship(2), ship(3)], [[1, 0, 0], [0, 1, 0]])
+        self.erase(self.items("assets", **{"class": "observed"})[0]["id"])
+        self.assertEqual(ship(4), [0, 1, 0])
+
+    def test_the_id_of_an_erased_event_of_the_last_release_leaves_a_stand_in_without_content(self) -> None:
+        self.declared("former", erasure={"by": ["issuer"]})
+        first, second, third = ({"seq": 1, "user": user} for user in ("SECRET", "ann", "eve"))
+        # This is the write that 0.4.0 makes of an event.
+        key = "event " + hashlib.sha256(b"former\n1").hexdigest()
+        asset = self.api.post("assets", {"issuer": "office", "class": "former", "data": first}, key)["asset_id"]
+        self.assertEqual(self.counts(self.ship("former", json.dumps([first, second]), "seq")), [1, 1, 0])
+        self.erase(asset)
+        for _ in range(2):
+            self.assertEqual(self.counts(self.ship("former", json.dumps([first, second, third]), "seq")), [0, 1, 2])
+        found = self.stand_ins("former")
+        self.assertEqual([data for data, _ in found], [{"stand_in": "IDEMPOTENCY_KEY_USED"}] * 2)
+        self.assertNotIn("SECRET", json.dumps(found))
+        for _, stand_in in found:
+            guess = stand_in["original"]["salt"] + hashlib.sha256(json.dumps(first).encode()).hexdigest()
+            self.assertNotEqual(stand_in["hash"], hashlib.sha256(guess.encode()).hexdigest())
+        self.assertEqual(self.counts(self.ship("former", json.dumps(third), "seq,user")), [1, 0, 0])
 
     def test_nesting_just_below_the_limit_is_refused_clearly(self) -> None:
         self.declared("deep")

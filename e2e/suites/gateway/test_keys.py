@@ -212,6 +212,15 @@ class Pruning(Payments):
         path = f"/api/v2/transactions/{first['transaction_id']}"
         until("it is pruned", lambda: request(port, "GET", path).status == 410)
 
+    def test_after_pruning_a_repeated_event_adds_nothing_and_another_with_its_id_is_written(self) -> None:
+        def ship(*actions: str) -> list[int]:
+            answer = self.api.post("events?issuer=bank&id_fields=seq", [{"seq": 1, "action": it} for it in actions])
+            return [answer[name] for name in ("written", "repeated", "failed")]
+
+        self.assertEqual(ship("login"), [1, 0, 0])
+        self.prune()
+        self.assertEqual([ship("login"), ship("login", "export")], [[0, 1, 0], [1, 1, 0]])
+
     def test_after_pruning_a_key_keeps_its_result_and_a_reader_publishes_again(self) -> None:
         self.api.post("transfers", self.payment("100", "ann"))
         hold = self.api.post("holds", self.payment(to="bank", payer="ann", until=FAR))["transaction_id"]

@@ -99,11 +99,31 @@ class StandIns(Shipping):
         self.assertEqual(self.counts(self.ship("closed", good + good + '{"id": "b", "action": "?"}\nx')), [1, 0, 3])
         self.assertEqual(self.counts(self.ship("closed", good.replace('"a"', '"b"'))), [1, 0, 0])
         self.assertEqual(len(self.rows("closed")), 5)
+
+    def test_each_stand_in_has_its_own_value_for_a_unique_field_of_any_form(self) -> None:
+        forms = {
+            "uuid": {"type": "string", "pattern": "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$"},
+            "short": {"type": "string", "maxLength": 10},
+            "int32": {"type": "integer", "maximum": 2**31},
+        }
+        for name, form in forms.items():
+            self.declared(name, data_schema={"required": ["id"], "properties": {"id": form}}, unique=["id"])
+        self.declared("nested", unique=["host.name+host.seq"], compare="compact")
+        for name in (*forms, "nested"):
+            with self.subTest(name):
+                self.assertEqual(self.counts(self.ship(name, "x\ny\nz")), [0, 0, 3])
+                self.assertEqual(len(self.rows(name)), 3)
+
+    def test_a_batch_is_sent_again_until_its_class_takes_the_stand_in(self) -> None:
         self.declared("no-metadata", metadata_schema={"additionalProperties": False})
-        self.assertEqual(self.counts(self.ship("no-metadata", '{"user": "bob", "user": "bob"}')), [0, 0, 1])
-        self.assertEqual(self.rows("no-metadata"), [])
-        [(data, stand_in)] = self.stand_ins("no-metadata")
-        self.assertEqual((data, "original" in stand_in), ({"stand_in": "JSON_DUPLICATE_KEY"}, False))
+        self.assertEqual(self.counts(self.ship("no-metadata", '{"seq": 1}', "seq")), [1, 0, 0])
+        body = '{"seq": 2}\n{"seq": 3, "seq": 3}'
+        refusal = self.ship("no-metadata", body, "seq")
+        self.assertEqual((*refusal.problem[:2], self.stand_ins("no-metadata")), (503, "CLASS_SCHEMA", []))
+        self.assertIn("event 2 has the fault JSON_DUPLICATE_KEY, and its class takes no stand-in", refusal.text)
+        self.declared("no-metadata", version=2)
+        self.assertEqual(self.counts(self.ship("no-metadata", body, "seq")), [0, 1, 1])
+        self.assertEqual(len(self.rows("no-metadata")), 3)
 
     def test_an_event_in_the_form_of_an_upgrade_blocks_no_other(self) -> None:
         self.declared("forms")

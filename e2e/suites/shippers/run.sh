@@ -10,7 +10,8 @@ for program in go /usr/sbin/syslog-ng; do
 done
 built=$(realpath -m "${CARGO_TARGET_DIR:-$(dirname "$0")/../../../target}/shippers/exporter")
 cd -P "$(dirname "$0")"
-[ -n "${EXPORTER:-}" ] || (cd exporter && go build -buildvcs=false -o "$built" . && go vet .)
+export CGO_ENABLED=0 GOWORK=off GOFLAGS=
+[ -n "${EXPORTER:-}" ] || (cd exporter && go build -mod=readonly -buildvcs=false -o "$built" . && go vet .)
 export CAIRN EXPORTER=${EXPORTER:-$built} BASE_PORT=${BASE_PORT:-27500}
 export PYTHONPATH=$PWD/../backup:$PWD/../gateway no_proxy=127.0.0.1,localhost
 exec python3 -B -m unittest "$@"

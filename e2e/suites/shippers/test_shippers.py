@@ -19,7 +19,6 @@ BATCH = 500
 PORT = BASE_PORT + 10
 TUTORIAL = Path(__file__).parents[3] / "docs/tutorials/audit-trail.md"
 
-# With a burst of one, a batch is refused unless the one before has taken seconds. So a slow machine may see no refusal.
 RATE = "[api.rates.address]\ntransactions_per_s = 300\ntransactions_burst = 1\n"
 
 
@@ -58,11 +57,17 @@ class Shippers(unittest.TestCase):
             class_ = {"name": "audit", "administrator": "security", "issuers": ["shipper"]}
             return Caller(PORT).ask("POST", "classes", class_).status == 200
 
+        def is_refused_by_the_rate() -> bool:
+            """A slow machine never reaches the rate. So a list of invalid writes from the same address uses it up."""
+            Caller(PORT).ask("POST", "writes", {"atomic": False, "writes": [{"create_asset": {}}] * 1000})
+            return bool(re.search("a request of events has failed.*RATE_LIMITED", self.gateway.log.read_text()))
+
         # The counter begins again after 60 % of the events.
         events = [{"host": "web-1", "seq": n % (EVENTS * 6 // 10), "n": n} for n in range(EVENTS)]
         for at in range(0, EVENTS, BATCH):
             log(events[at : at + BATCH])
         self.gateway.wait_for("CLASS_UNKNOWN")
+        until("the rate has refused the shipper", is_refused_by_the_rate)
         until("the class is declared", declare)
         until("a part has arrived", lambda: count() >= EVENTS // 4)
         self.gateway.stop(signal.SIGKILL)
@@ -71,7 +76,6 @@ class Shippers(unittest.TestCase):
         while (before := count()) < EVENTS:
             until("more events arrive", lambda: count() > before)
         self.assertEqual(metric(PORT + 1, 'cairn_gateway_events_total{outcome="stand_in"}'), 0)
-        self.assertGreater(metric(PORT + 1, 'cairn_gateway_events_total{outcome="id_reused"}'), 0)
         self.assertEqual(self.gateway.stop(), 0)
         self.assertEqual(sorted(map(event_in, self.stored()), key=lambda it: it["n"]), events)
 

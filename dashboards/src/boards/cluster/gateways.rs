@@ -30,7 +30,7 @@ pub(super) fn row() -> Row {
                 .query("{{route}}", of_gateways(&quantile_by("0.99", "route", "cairn_http_request_seconds"))),
             Panel::lines("Gateway failures, by action", Unit::PerSecond, "Writes per second that failed or have an unknown outcome. Some are normal when a validator stops. The log of the gateway has their causes.")
                 .add(Query::new("{{action}}", failures).may_be_empty(AFTER_ERRORS)),
-            Panel::stack("Gateway events, by outcome", Unit::PerSecond, "Events of log shippers per second. *id_reused*: written, although another event has its id. *repeated*: the ledger had it. *stand_in*: it cannot be stored as it is, and a stand-in has the cause.")
+            Panel::stack("Gateway events, by outcome", Unit::PerSecond, "Events of log shippers per second. *repeated*: the ledger had it. *stand_in*: it cannot be stored as it is, and a stand-in has the cause.")
                 .query("{{outcome}}", rate_by("outcome", "cairn_gateway_events_total")),
         ],
     )

@@ -168,7 +168,7 @@ impl Gateway {
                 service.metrics.gateway_writes.with_label_values(&[route.action.name(), outcome]);
             }
         }
-        for outcome in ["written", "id_reused", "repeated", "stand_in"] {
+        for outcome in ["written", "repeated", "stand_in"] {
             service.metrics.gateway_events.with_label_values(&[outcome]);
         }
         let health = Arc::new(Health {

@@ -311,7 +311,7 @@ cairn_metrics::metrics! {
     /// Events of log shippers, by what a gateway has made of them.
     gateway_events: Counters = counters(
         "cairn_gateway_events_total", "events",
-        &[("outcome", Values::Of(&["written", "id_reused", "repeated", "stand_in"]))]
+        &[("outcome", Values::Of(&["written", "repeated", "stand_in"]))]
     );
     /// 1 while a gateway reaches a validator of each shard that has every decided block, else 0.
     gateway_ledger_up: Gauges = gauges("cairn_gateway_ledger_up", "boolean", &[]);

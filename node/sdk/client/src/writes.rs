@@ -32,7 +32,7 @@ pub(crate) use self::{
     repetition::{RequestSecrets, Term},
 };
 pub use self::{
-    repetition::NamedRequest,
+    repetition::{NameUse, NamedRequest},
     step::{Change, Step},
 };
 use crate::{

@@ -3,6 +3,7 @@
 //! A success means that the ledger has every event, or a stand-in for it. A fault that an operator can mend fails the
 //! whole request, and `shippers` gives it a status after which it is sent again.
 
+mod ids;
 mod otlp;
 mod stand_in;
 mod stream;
@@ -10,9 +11,9 @@ mod writer;
 
 use std::{borrow::Cow, iter, mem};
 
-use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, header::CONTENT_TYPE};
 use cairn_client::{
-    Create, Error, ErrorCode, PaymentError,
+    Create, Error, ErrorCode, NamedRequest, PaymentError,
     ledger::{
         ids::Hash,
         json::{self, JsonError, Strictness, Value},
@@ -22,9 +23,10 @@ use cairn_client::{
 use sha2::{Digest, Sha256};
 
 use self::{
+    ids::{EventId, id_of},
     otlp::Encoding,
     stand_in::StandIn,
-    writer::{Creation, Outcome, Writer},
+    writer::{Event, Outcome, Writer},
 };
 use super::Answer;
 use crate::{
@@ -61,7 +63,7 @@ struct Pending<'a> {
     text: Cow<'a, [u8]>,
     /// False for a record of OTLP that could not be made an event.
     is_decoded: bool,
-    creation: Result<Creation, Rejection>,
+    event: Result<Event, Rejection>,
 }
 
 /// One request.
@@ -70,8 +72,6 @@ struct Delivery<'a, 'call> {
     writer: Writer<'a, 'call>,
     id_fields: Vec<&'a str>,
     written: usize,
-    /// Those of the written events whose id another event had.
-    id_reused: usize,
     repeated: usize,
     /// The written events that lack one of the `id_fields`.
     without_id: usize,
@@ -84,8 +84,7 @@ pub(crate) fn write(call: &Call<'_>) -> Answer {
         let why = "cannot be given for events: name their fields in the parameter `id_fields`";
         return Err(Rejection::at(IDEMPOTENCY_KEY, ErrorCode::ParamInvalid, why));
     }
-    let media_type = call.request.head.headers.get(CONTENT_TYPE);
-    let is_protobuf = media_type.is_some_and(|it| it.as_bytes().starts_with(PROTOBUF.as_bytes()));
+    let is_protobuf = is_protobuf(&call.request.head.headers);
     let body = call.request.body();
     let entries = if is_protobuf {
         Encoding::Protobuf.entries(body)
@@ -100,6 +99,10 @@ pub(crate) fn write(call: &Call<'_>) -> Answer {
     }
     // OTLP's response for a full success is an empty message.
     answer.map(|reply| if is_protobuf { Reply { is_protobuf, ..Reply::default() } } else { reply })
+}
+
+pub(crate) fn is_protobuf(headers: &HeaderMap) -> bool {
+    headers.get(CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(PROTOBUF.as_bytes()))
 }
 
 /// `list` is the path of the events within an envelope. A value without that list is an event itself.
@@ -134,7 +137,6 @@ impl<'a, 'call> Delivery<'a, 'call> {
             writer: Writer::of(call)?,
             id_fields,
             written: 0,
-            id_reused: 0,
             repeated: 0,
             without_id: 0,
             failed: 0,
@@ -147,9 +149,9 @@ impl<'a, 'call> Delivery<'a, 'call> {
         let mut bytes = 0;
         for (number, Entry { text, fault }) in (1..).zip(entries) {
             let is_decoded = fault.is_none();
-            let creation = fault.map_or_else(|| self.creation(&text), Err);
+            let event = fault.map_or_else(|| self.event(&text), Err);
             bytes += text.len();
-            part.push(Pending { number, text, is_decoded, creation });
+            part.push(Pending { number, text, is_decoded, event });
             if part.len() == WRITES_MAX || bytes >= PART_BYTES_MAX {
                 self.commit(mem::take(&mut part))?;
                 bytes = 0;
@@ -161,16 +163,16 @@ impl<'a, 'call> Delivery<'a, 'call> {
         Ok(self.answer())
     }
 
-    fn creation(&self, text: &[u8]) -> Result<Creation, Rejection> {
+    fn event(&self, text: &[u8]) -> Result<Event, Rejection> {
         let event = parse(text)?;
         let class = self.writer.class;
         let content = Create::new(text_of(&event));
         let content = class.into_iter().fold(content, Create::class);
-        // A mistake in `id_fields` must not lose a log.
-        let key = key_of(&event, class, &self.id_fields);
         let issuer = self.call.parameters.required("issuer")?;
-        let request = key.as_ref().map(|_| request_of(&event, class, issuer)).unwrap_or_default();
-        Ok(Creation { content, key, request })
+        // A mistake in `id_fields` must not lose a log.
+        let id = id_of(&event, class, &self.id_fields)
+            .map(|id| EventId::new(id, event, class, issuer, |it| self.writer.keyed_hash(it)));
+        Ok(Event { content, id })
     }
 
     /// Commits events. Their faults are noted in the order of the body, so a repetition has the same stand-ins.
@@ -178,45 +180,34 @@ impl<'a, 'call> Delivery<'a, 'call> {
         if self.call.end.has_come() {
             return Err(Error::from(PaymentError::RequestEnded).into());
         }
-        let creations =
-            Vec::from_iter(part.iter().filter_map(|event| event.creation.as_ref().ok()));
-        let outcomes = self.writer.commit(&creations, "written")?;
-        let taken =
-            creations.iter().zip(&outcomes).filter(|(_, it)| matches!(it, Outcome::KeyTaken));
-        let others = Vec::from_iter(taken.map(|(creation, _)| self.by_content(creation)));
-        let mut others = self.writer.commit(&Vec::from_iter(&others), "id_reused")?.into_iter();
-        let mut outcomes = outcomes.into_iter();
-        for Pending { number, text, is_decoded, creation } in part {
-            let lacks_id = creation.as_ref().is_ok_and(|creation| creation.key.is_none());
-            let mut outcome = match creation {
-                Ok(_) => outcomes.next().expect("each creation has an outcome"),
+        let events = Vec::from_iter(part.iter().filter_map(|pending| pending.event.as_ref().ok()));
+        let mut outcomes = self.writer.commit_events(&events)?.into_iter();
+        for Pending { number, text, is_decoded, event } in part {
+            let lacks_id = event.as_ref().is_ok_and(|event| event.id.is_none());
+            let outcome = match event {
+                Ok(_) => outcomes.next().expect("each event has an outcome"),
                 Err(fault) => Outcome::Refused(fault),
             };
-            if matches!(outcome, Outcome::KeyTaken) {
-                outcome = others.next().expect("each creation has an outcome");
-                self.id_reused += usize::from(matches!(outcome, Outcome::Written));
-            }
             match outcome {
                 Outcome::Written => {
                     self.written += 1;
                     self.without_id += usize::from(lacks_id && !self.id_fields.is_empty());
                 }
-                Outcome::Repeated | Outcome::KeyTaken => self.repeated += 1,
+                Outcome::Repeated => self.repeated += 1,
+                Outcome::Incomparable => self.note_incomparable(number, &text)?,
                 Outcome::Refused(fault) => self.note_fault(number, &text, is_decoded, fault)?,
             }
         }
         Ok(())
     }
 
-    /// An event whose id is taken, under a key that also has its content. The ledger has its hash, so it never changes.
-    fn by_content(&self, creation: &Creation) -> Creation {
-        let Creation { content, key, request } = creation;
-        let hash = self.writer.keyed_hash(&format!("{}\n{request}", key.as_deref().unwrap_or("")));
-        Creation {
-            content: content.clone(),
-            key: Some(format!("event {hash}")),
-            request: request.clone(),
-        }
+    /// The event may be an erased one, so its stand-in gets a keyed hash in place of its text.
+    fn note_incomparable(&mut self, number: usize, text: &[u8]) -> Result<(), Rejection> {
+        let hash = self.writer.keyed_hash(&format!("text {}", Hash(Sha256::digest(text).into())));
+        let why = "an event of 0.4.0 has this id, and cannot be compared, because it is erased or pruned. If this is \
+                   another event, add its time to `id_fields`, and ship it again";
+        let fault = Rejection::new(ErrorCode::IdempotencyKeyUsed, why);
+        self.note_fault(number, hash.as_bytes(), false, fault)
     }
 
     fn note_fault(
@@ -251,10 +242,11 @@ impl<'a, 'call> Delivery<'a, 'call> {
         let key = |stand_in: &StandIn| {
             let fields = stand_in.fields();
             let id =
-                parse(fields.as_bytes()).ok().and_then(|it| key_of(&it, class, &self.id_fields));
+                parse(fields.as_bytes()).ok().and_then(|it| id_of(&it, class, &self.id_fields));
             let id =
                 id.unwrap_or_else(|| format!("{} {body} {}", class.unwrap_or(""), stand_in.number));
-            format!("stand-in {}", self.writer.keyed_hash(&format!("{id}\n{}", stand_in.digest())))
+            let hash = self.writer.keyed_hash(&format!("{id}\n{}", stand_in.digest()));
+            NamedRequest::new(format!("stand-in {hash}"), "stand-in")
         };
         let has_ids = !self.id_fields.is_empty();
         let keyed =
@@ -287,7 +279,6 @@ impl<'a, 'call> Delivery<'a, 'call> {
                 .json("written", &self.written)
                 .json("repeated", &self.repeated)
                 .json("failed", &self.failed)
-                .json("id_reused", &self.id_reused)
                 .json("without_id", &self.without_id)
                 .list("problems", self.stand_ins.iter().take(FAULTS_MAX).map(problem).collect()),
         )
@@ -315,51 +306,9 @@ fn too_large() -> Rejection {
     Rejection::new(ErrorCode::TxTooLarge, why)
 }
 
-/// The idempotency key of an event that has all `id_fields`, which are sorted. The ledger has its hash, so this text
-/// never changes.
-fn key_of(event: &Value<'_>, class: Option<&str>, id_fields: &[&str]) -> Option<String> {
-    id_fields.first()?;
-    let mut identity = class.unwrap_or_default().to_ascii_lowercase().into_bytes();
-    for field in id_fields {
-        let value = value_at(event, field).filter(|value| !value.is_null())?;
-        identity.push(b'\n');
-        json::write_canonical(value, &mut identity);
-    }
-    Some(format!("event {}", Hash(Sha256::digest(&identity).into())))
-}
-
-/// The text by which a repetition is recognised, as for `POST /v1/assets`. The ledger has its hash, so it never changes.
-fn request_of(event: &Value<'_>, class: Option<&str>, issuer: &str) -> String {
-    let mut data = Vec::new();
-    json::write_canonical(event, &mut data);
-    let data = String::from_utf8_lossy(&data);
-    let class = class.map(|class| format!("class=\"{class}\",")).unwrap_or_default();
-    format!("gateway/createAsset ()  ({class}data={data},issuer=\"{issuer}\")")
-}
-
-/// Shippers write `host.name` as one name, or as nested objects.
-fn value_at<'v, 'a>(value: &'v Value<'a>, path: &str) -> Option<&'v Value<'a>> {
-    value.get(path).or_else(|| {
-        let mut dots = path.match_indices('.');
-        dots.find_map(|(dot, _)| value_at(value.get(&path[..dot])?, &path[dot + 1..]))
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_key_of_an_event_depends_only_on_its_class_and_its_id_fields() {
-        let key = |text: &str| {
-            key_of(&parse(text.as_bytes()).unwrap(), Some("audit"), &["host.name", "seq"])
-        };
-        let first = key(r#"{"host.name":"a","seq":1,"message":"x"}"#);
-        assert!(first.is_some());
-        assert_eq!(key(r#"{"seq":1,"host":{"name":"a"}}"#), first);
-        assert_ne!(key(r#"{"host.name":"a","seq":2}"#), first);
-        assert_eq!(key(r#"{"host.name":"a","seq":null}"#), None);
-    }
 
     #[test]
     fn each_envelope_gives_its_list_and_any_other_value_itself() {

@@ -31,7 +31,6 @@ const RESULT: Schema = Schema { name: "EventsResult", fields: &[
     required("written",  NUMBER, "The number of new events"),
     required("repeated", NUMBER, "The number of those that the ledger had already"),
     required("failed",   NUMBER, "The number of those that cannot be stored as they are, and have stand-ins"),
-    required("id_reused",  NUMBER, "The number of new events whose id belongs to another event"),
     required("without_id", NUMBER, "The number of new events that lack one of `id_fields`, and that a retry writes again"),
     required("problems", List(&Object(&PROBLEM_OF_EVENT)), "The first 100 events that have stand-ins"),
 ]};

@@ -22,7 +22,7 @@ use tokio::{
 };
 
 use crate::{
-    handlers::events::{FAULTS_MAX, PART_BYTES_MAX, TEXT_BYTES_MAX},
+    handlers::events::{FAULTS_MAX, PART_BYTES_MAX, TEXT_BYTES_MAX, is_protobuf},
     rejection::Rejection,
     routes::Route,
     schema::{Kind, WRITES_MAX},
@@ -50,6 +50,9 @@ const VALUE_BYTES: usize = 160;
 /// The call, the transaction and the answer of an element of a list, without its data.
 const ELEMENT_BYTES: usize = 16 * KIB;
 
+/// JSON takes so many bytes for a control character.
+const ESCAPE_BYTES: usize = 6;
+
 /// A validator ends a page at about so many bytes.
 const PAGE_BYTES_MAX: usize = 4 * MIB;
 
@@ -75,7 +78,7 @@ impl Reservation {
     /// Waits a little for the memory of a request.
     pub(super) async fn of(route: &Route, request: &AdmittedRequest) -> Result<Self, Rejection> {
         let answer = if route.is_write() { 0 } else { read_bytes(route, request) };
-        let bytes = body_bytes(route, request.body()) + answer;
+        let bytes = body_bytes(route, request) + answer;
         if bytes <= SMALL_BYTES_MAX {
             return Ok(Self(None));
         }
@@ -108,9 +111,10 @@ impl AsRef<[u8]> for ReservedBody {
     }
 }
 
-fn body_bytes(route: &Route, body: &[u8]) -> usize {
+fn body_bytes(route: &Route, request: &AdmittedRequest) -> usize {
+    let body = request.body();
     if route.takes_events() {
-        return events_bytes(body);
+        return events_bytes(body, is_protobuf(&request.head.headers));
     }
     let values = count_values(body);
     // A well-formed element has at least four values.
@@ -119,14 +123,26 @@ fn body_bytes(route: &Route, body: &[u8]) -> usize {
 }
 
 /// Events are parsed one at a time and committed in parts, so the estimate stops growing with the body.
-fn events_bytes(body: &[u8]) -> usize {
+fn events_bytes(body: &[u8], is_protobuf: bool) -> usize {
     let count =
         |marks: &[u8], most| body.iter().filter(|byte| marks.contains(byte)).take(most).count();
-    // An event has a brace, a line or OTLP's tag of a record. Any other element of an array is a fault.
-    let events = 1 + count(b"{\n\x12", WRITES_MAX) + count(b",", FAULTS_MAX);
+    let events = 1 + if is_protobuf {
+        // The first byte of a record's tag, in its shortest spelling or a longer one.
+        count(b"\x12\x92", WRITES_MAX)
+    } else {
+        // An event has a brace or a line. Any other element of an array is a fault.
+        count(b"{\n", WRITES_MAX) + count(b",", FAULTS_MAX)
+    };
     // A value has at least two bytes.
     let values = body.len().min(TEXT_BYTES_MAX) / 2;
-    let part = body.len().min(PART_BYTES_MAX + TEXT_BYTES_MAX);
+    let part_max = PART_BYTES_MAX + TEXT_BYTES_MAX;
+    let mut part = body.len().min(part_max);
+    // Each event of OTLP repeats its resource and its scope, which can be nearly all of the body.
+    if is_protobuf {
+        part = part_max.min(part * ESCAPE_BYTES * events);
+    } else if body[..part].windows(12).any(|name| name == b"resourceLogs") {
+        part = part_max.min(part * events);
+    }
     part * COPIES + values * VALUE_BYTES + events * ELEMENT_BYTES
 }
 
@@ -170,5 +186,20 @@ fn has_free_form(kind: Kind) -> bool {
         Kind::List(element) => has_free_form(*element),
         Kind::Object(schema) => schema.fields.iter().any(|field| has_free_form(field.kind)),
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_small_body_of_otlp_reserves_memory_for_its_resource_in_each_event() {
+        let protobuf = [vec![1; 10_000], b"\x12\x00".repeat(9)].concat();
+        assert!(events_bytes(&protobuf, true) >= 9 * 10_000 * ESCAPE_BYTES * COPIES);
+        let lines = "x".repeat(10_000) + &"{}".repeat(60);
+        let json = format!(r#"{{"resourceLogs":{lines}"#);
+        assert!(events_bytes(json.as_bytes(), false) >= 60 * 10_000 * COPIES);
+        assert!(events_bytes(lines.as_bytes(), false) < 2 * MIB);
     }
 }

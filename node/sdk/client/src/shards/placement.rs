@@ -66,7 +66,8 @@ impl Shards {
     }
 
     /// The shard that creates all assets of a class, if that has unique fields or needs admissions.
-    pub(super) fn home_if_unique(&self, class: &str) -> Result<Option<&Client>> {
+    #[doc(hidden)]
+    pub fn home_if_unique(&self, class: &str) -> Result<Option<&Client>> {
         let class = self.current_class(class)?;
         let rules = self.0.iter().find_map(|shard| shard.listed_rules(&class).ok());
         let has_home =

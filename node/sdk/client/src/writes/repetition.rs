@@ -33,6 +33,20 @@ pub struct NamedRequest {
     request: String,
 }
 
+/// What a ledger has under the key of a [`NamedRequest`]. Of the answers of several shards, the greatest counts.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NameUse {
+    /// Nothing.
+    Unused,
+    /// Another request, or a closing.
+    OtherRequest,
+    /// An erased or pruned transaction, which any request may have made.
+    Unreadable,
+    /// This request.
+    SameRequest,
+}
+
 /// The term `idempotency` of one transaction.
 #[derive(Clone, Debug)]
 pub(crate) struct Term {
@@ -58,7 +72,9 @@ impl NamedRequest {
         Self { spellings, ..self }
     }
 
-    pub(crate) fn key(&self) -> &str {
+    /// Its idempotency key.
+    #[doc(hidden)]
+    pub fn key(&self) -> &str {
         &self.key
     }
 
@@ -182,6 +198,27 @@ impl Client {
         let secret = self.0.state.request_secrets.of(payer);
         let tag = hmac::sign(&secret, format!("cairn/reference/1\n{text}").as_bytes());
         [text.to_owned(), Hash(tag.as_ref().as_chunks().0[0]).to_string()]
+    }
+
+    /// What has used the key of each name of a payer, without its other spellings. Nothing is written.
+    #[doc(hidden)]
+    pub fn name_uses(&self, names: &[&NamedRequest], payer: &SigningKey) -> Result<Vec<NameUse>> {
+        let key = |name: &NamedRequest| IdempotencyKey::of_text(payer.public(), &name.key);
+        let wanted = Vec::from_iter(names.iter().map(|name| name.wanted(key(name))));
+        let secret = self.0.state.request_secrets.of(payer);
+        let mut uses = Vec::new();
+        for (name, key_use) in names.iter().zip(self.key_uses(&wanted, Height(0))?) {
+            let hash = name.hash_with(&key(name), &secret);
+            uses.push(match key_use? {
+                None => NameUse::Unused,
+                Some(key_use) if key_use.is_unreadable() => NameUse::Unreadable,
+                Some(KeyUse::Stored(earlier)) if has_request(&earlier.transaction, &hash) => {
+                    NameUse::SameRequest
+                }
+                Some(_) => NameUse::OtherRequest,
+            });
+        }
+        Ok(uses)
     }
 
     /// For each request, the transaction of each of its steps, if the ledger has them at `min_height` or later. The outer

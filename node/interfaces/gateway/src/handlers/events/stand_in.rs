@@ -46,6 +46,9 @@ const DEPTH_MAX: usize = 4;
 /// Each field takes one check against the schema.
 const FIELDS_MAX: usize = 100;
 
+/// So many bytes of a placeholder are varied, each with one check against the schema.
+const VARIED_BYTES_MAX: usize = 64;
+
 /// The members of an object, each with its JSON text.
 type Members = BTreeMap<String, String>;
 
@@ -78,8 +81,6 @@ pub(super) enum Form {
     Whole,
     /// The fields of the event may be what the class refuses.
     WithoutFields,
-    /// No class lets it be erased, so it has nothing of the event.
-    WithoutClass,
 }
 
 impl StandIn {
@@ -136,12 +137,6 @@ impl StandIn {
             .json("events", &self.events)
             .json("bytes", &self.bytes)
             .text("hash", &hash);
-        let metadata =
-            |summary: Object| Object::default().json(STAND_IN, &summary.finish()).finish();
-        if form == Form::WithoutClass {
-            let data = Object::default().text(STAND_IN, &self.code);
-            return Create::new(data.finish()).metadata(metadata(summary));
-        }
         let (data, placeholders) = self.data(form, demands);
         let mut creation = Create::new(object_text(&data));
         let original = |bytes_max| {
@@ -161,7 +156,7 @@ impl StandIn {
         if let Some(class) = class {
             creation = creation.class(class.name.as_str());
         }
-        creation.metadata(metadata(summary))
+        creation.metadata(Object::default().json(STAND_IN, &summary.finish()).finish())
     }
 
     fn append(&mut self, bytes: &[u8]) {
@@ -173,29 +168,15 @@ impl StandIn {
 
     /// The data, and the names of its members that are not from the event.
     fn data(&self, form: Form, demands: &Demands) -> (Members, Vec<String>) {
-        let least = demands.least_data.as_deref().unwrap_or_default();
-        let least = stream::members(least.as_bytes()).into_iter().flatten();
-        let mut data: Members = least
-            .map(|(name, value)| (name, String::from_utf8_lossy(value).into_owned()))
-            .collect();
+        let mut data = members_of(demands.least_data.as_ref());
         // The value of the event may be taken, or belongs to a later event that can be stored.
         let mut unique_names = Vec::new();
         for name in demands.class.iter().flat_map(|class| &class.unique) {
             let field = UniqueField::new(name, demands.compare);
             for path in field.paths() {
-                let mut names = path.split('.');
-                let outer = names.next().unwrap_or_default();
-                unique_names.push(outer);
-                let number = (u64::from_le_bytes(clock::random()) >> 14).to_string();
-                let nest = |value, name| format!("{{{}:{value}}}", quoted(name));
-                for value in [number.clone(), quoted(&number)] {
-                    if !field.is_optional() {
-                        demands.set_if_valid(
-                            &mut data,
-                            outer,
-                            names.clone().rev().fold(value, nest),
-                        );
-                    }
+                unique_names.extend(path.split('.').next());
+                if !field.is_optional() {
+                    demands.set_random(&mut data, path);
                 }
             }
         }
@@ -212,6 +193,32 @@ impl StandIn {
 }
 
 impl Demands {
+    /// Gives a unique field a value that is unlikely to be taken: the longest random number that fits the schema, or
+    /// else its present value with random characters wherever they fit.
+    fn set_random(&self, data: &mut Members, path: &str) {
+        let (outer, inner) = path.split_once('.').map_or((path, None), |it| (it.0, Some(it.1)));
+        let number = (u64::from_le_bytes(clock::random()) >> 14).to_string();
+        for digits in (1..=number.len()).rev().map(|length| &number[..length]) {
+            for value in [quoted(digits), digits.to_owned()] {
+                let value = nested(data.get(outer), inner, value);
+                if self.set_if_valid(data, outer, value) {
+                    return;
+                }
+            }
+        }
+        for (at, random) in clock::random::<VARIED_BYTES_MAX>().into_iter().enumerate() {
+            let Some(mut value) = data.get(outer).cloned() else { return };
+            let other = match value.as_bytes().get(at) {
+                Some(b'0'..=b'9' | b'-') => b'0' + random % 10,
+                Some(b'a'..=b'z') => b'a' + random % 26,
+                Some(b'A'..=b'Z') => b'A' + random % 26,
+                _ => continue,
+            };
+            value.replace_range(at..=at, &char::from(other).to_string());
+            self.set_if_valid(data, outer, value);
+        }
+    }
+
     /// Sets a member if the data then fits the schema, and returns whether it has.
     fn set_if_valid(&self, data: &mut Members, name: &str, value: String) -> bool {
         let mut changed = data.clone();
@@ -257,6 +264,21 @@ fn short_members(object: &[u8], depth_max: usize, room: &mut usize) -> Option<Me
         kept.extend(text.map(|text| (name, text)));
     }
     Some(kept)
+}
+
+/// The JSON text of an object with a value at a path. Without a path it is the value itself.
+fn nested(object: Option<&String>, path: Option<&str>, value: String) -> String {
+    let Some(path) = path else { return value };
+    let (name, rest) = path.split_once('.').map_or((path, None), |it| (it.0, Some(it.1)));
+    let mut members = members_of(object);
+    let value = nested(members.get(name), rest, value);
+    members.insert(name.to_owned(), value);
+    object_text(&members)
+}
+
+fn members_of(object: Option<&String>) -> Members {
+    let members = object.and_then(|text| stream::members(text.as_bytes())).into_iter().flatten();
+    members.map(|(name, value)| (name, String::from_utf8_lossy(value).into_owned())).collect()
 }
 
 fn object_text(members: &Members) -> String {

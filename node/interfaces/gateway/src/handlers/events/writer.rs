@@ -1,14 +1,17 @@
 //! Commits events and stand-ins, and tells the faults of one event from those of the request.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{collections::HashSet, slice, sync::Arc};
 
 use cairn_client::{
     Create, Error, ErrorCode, NamedRequest, RegisterRules, SealingError, Sent, SigningKey,
     seal::SealError,
-    writes::{Change, Step, WriteRequest},
+    writes::{Change, NameUse, Step, WriteRequest},
 };
 
-use super::stand_in::{Demands, Form, StandIn};
+use super::{
+    ids::EventId,
+    stand_in::{Demands, Form, StandIn},
+};
 use crate::{
     call::Call,
     rejection::{NOT_POSSIBLE, Rejection},
@@ -36,22 +39,26 @@ pub(super) struct Writer<'a, 'call> {
     rules: RegisterRules,
 }
 
-/// An asset without its output, and its idempotency key.
-pub(super) struct Creation {
+/// An event as an asset without its output.
+pub(super) struct Event {
     pub(super) content: Create,
-    pub(super) key: Option<String>,
-    /// A text that only a repetition has too.
-    pub(super) request: String,
+    pub(super) id: Option<EventId>,
 }
 
-/// What the ledger has made of a creation.
+/// What the ledger has made of an event or a stand-in.
 pub(super) enum Outcome {
     Written,
-    /// The ledger has it, or has erased the asset with its key.
+    /// The ledger has it, or has erased or pruned it.
     Repeated,
-    /// Its key belongs to other content, or to a pruned asset, which cannot be compared.
-    KeyTaken,
+    /// An erased or pruned event has its former name. That may have been this event, so it is not written.
+    Incomparable,
     Refused(Rejection),
+}
+
+/// An asset without its output, and its idempotency key.
+struct Creation<'a> {
+    content: &'a Create,
+    name: Option<&'a NamedRequest>,
 }
 
 impl<'a, 'call> Writer<'a, 'call> {
@@ -79,24 +86,115 @@ impl<'a, 'call> Writer<'a, 'call> {
         hash
     }
 
-    /// Returns the outcome of each creation. `written` is the label under which the metric counts new ones.
+    /// Returns the outcome of each event.
     ///
     /// # Errors
-    /// A fault that is not in the content of an asset. Others may be written.
-    pub(super) fn commit(
+    /// A fault that is not in the content of an event. Others may be written.
+    pub(super) fn commit_events(&self, events: &[&Event]) -> Result<Vec<Outcome>, Rejection> {
+        let ids = Vec::from_iter(events.iter().filter_map(|event| event.id.as_ref()));
+        let mut former = self.former_outcomes(&ids)?.into_iter();
+        let mut known = Vec::new();
+        let mut creations = Vec::new();
+        for Event { content, id } in events {
+            let outcome = id.as_ref().and_then(|_| former.next().flatten());
+            match &outcome {
+                Some(outcome) => self.count(outcome, "written"),
+                None => creations.push(Creation { content, name: id.as_ref().map(|id| &id.name) }),
+            }
+            known.push(outcome);
+        }
+        let mut new = self.commit(&creations, "written")?.into_iter();
+        Ok(known.into_iter().filter_map(|outcome| outcome.or_else(|| new.next())).collect())
+    }
+
+    /// Commits stand-ins, each with its idempotency key, in the first form that the ledger takes.
+    ///
+    /// # Errors
+    /// Also if the class takes no form of one, because a count of the class would miss it anywhere else.
+    pub(super) fn commit_stand_ins(
         &self,
-        creations: &[&Creation],
-        written: &str,
-    ) -> Result<Vec<Outcome>, Rejection> {
+        stand_ins: &[(&StandIn, Option<NamedRequest>)],
+    ) -> Result<(), Rejection> {
+        let mut demands = Demands { compare: self.rules.compare, ..Demands::default() };
+        if let Some(name) = self.class {
+            let (class, least_data) = self.call.client.class_with_least_data(name)?;
+            demands.class = Some(class);
+            demands.least_data = least_data;
+        }
+        for part in stand_ins.chunks(STAND_INS_AT_ONCE) {
+            let mut open = Vec::from_iter(part);
+            for form in [Form::Whole, Form::WithoutFields] {
+                let contents = Vec::from_iter(open.iter().map(|(stand_in, _)| {
+                    let salt = self.keyed_hash(&format!("salt {}", stand_in.digest()));
+                    stand_in.creation(form, &demands, &salt)
+                }));
+                let creations = open.iter().zip(&contents);
+                let creations =
+                    creations.map(|((_, name), content)| Creation { content, name: name.as_ref() });
+                let outcomes = self.commit(&Vec::from_iter(creations), "stand_in")?;
+                let mut refused = Vec::new();
+                for (named, outcome) in open.into_iter().zip(outcomes) {
+                    match outcome {
+                        Outcome::Refused(why) if form == Form::WithoutFields => {
+                            return Err(takes_no_stand_in(named.0, why));
+                        }
+                        Outcome::Refused(_) => refused.push(named),
+                        Outcome::Written | Outcome::Repeated | Outcome::Incomparable => {}
+                    }
+                }
+                open = refused;
+            }
+        }
+        Ok(())
+    }
+
+    /// The outcome of each event that its former name decides.
+    fn former_outcomes(&self, ids: &[&EventId]) -> Result<Vec<Option<Outcome>>, Rejection> {
+        let uses = self.name_uses(&Vec::from_iter(ids.iter().map(|id| &id.former_name)))?;
+        // An event can have been written while the other one was still readable.
+        let doubtful = ids.iter().zip(&uses).filter(|(_, it)| **it == NameUse::Unreadable);
+        let doubtful = Vec::from_iter(doubtful.map(|(id, _)| &id.name));
+        let mut own_uses = self.name_uses(&doubtful)?.into_iter();
+        let outcome = |name_use| match name_use {
+            NameUse::Unused | NameUse::OtherRequest => None,
+            NameUse::Unreadable if own_uses.next() == Some(NameUse::Unused) => {
+                Some(Outcome::Incomparable)
+            }
+            NameUse::Unreadable | NameUse::SameRequest => Some(Outcome::Repeated),
+        };
+        Ok(uses.into_iter().map(outcome).collect())
+    }
+
+    /// What has used each name on the shards that can have events of the class.
+    fn name_uses(&self, names: &[&NamedRequest]) -> Result<Vec<NameUse>, Rejection> {
+        let mut uses = vec![NameUse::Unused; names.len()];
+        if names.is_empty() {
+            return Ok(uses);
+        }
+        let shards = self.call.client.shards();
+        let home = match (&shards, self.class) {
+            (Some(shards), Some(class)) => shards.home_if_unique(class)?,
+            _ => None,
+        };
+        for shard in home.map_or(self.call.ledger.all(), slice::from_ref) {
+            for (known, found) in uses.iter_mut().zip(shard.name_uses(names, &self.issuer)?) {
+                *known = found.max(*known);
+            }
+        }
+        Ok(uses)
+    }
+
+    /// Returns the outcome of each creation. `written` is the label under which the metric counts new ones.
+    fn commit(&self, creations: &[Creation<'_>], written: &str) -> Result<Vec<Outcome>, Rejection> {
         // The library takes one block for each creation whose key is in the list already.
         let mut keys = HashSet::new();
-        let is_first = |at: &usize| creations[*at].key.as_ref().is_none_or(|key| keys.insert(key));
+        let is_first = |at: &usize| creations[*at].name.is_none_or(|name| keys.insert(name.key()));
         let (first, again): (Vec<_>, Vec<_>) = (0..creations.len()).partition(is_first);
         let mut outcomes = Vec::new();
         for places in [first, again].into_iter().filter(|places| !places.is_empty()) {
             self.call.keep_names(&Vec::from_iter(self.call.names()))?;
             self.call.request.add_debt(places.len());
-            let requests = places.iter().map(|at| self.request(creations[*at]));
+            let requests = places.iter().map(|at| self.request(&creations[*at]));
             let results = self.call.ledger.write_each(requests.collect());
             let own = Vec::from_iter(results.into_iter().map(outcome_of));
             own.iter().flatten().for_each(|outcome| self.count(outcome, written));
@@ -108,53 +206,18 @@ impl<'a, 'call> Writer<'a, 'call> {
         Ok(outcomes.into_iter().map(|(_, outcome)| outcome).collect())
     }
 
-    /// Commits stand-ins, each with its idempotency key, in the first form that the ledger takes.
-    pub(super) fn commit_stand_ins(
-        &self,
-        stand_ins: &[(&StandIn, Option<String>)],
-    ) -> Result<(), Rejection> {
-        let mut demands = Demands { compare: self.rules.compare, ..Demands::default() };
-        if let Some(name) = self.class {
-            let (class, least_data) = self.call.client.class_with_least_data(name)?;
-            demands.class = Some(class);
-            demands.least_data = least_data;
-        }
-        for part in stand_ins.chunks(STAND_INS_AT_ONCE) {
-            let mut open = Vec::from_iter(part);
-            for form in [Form::Whole, Form::WithoutFields, Form::WithoutClass] {
-                let creations = Vec::from_iter(open.iter().map(|(stand_in, key)| {
-                    let salt = self.keyed_hash(&format!("salt {}", stand_in.digest()));
-                    let content = stand_in.creation(form, &demands, &salt);
-                    Creation { content, key: key.clone(), request: "stand-in".to_owned() }
-                }));
-                let outcomes = self.commit(&Vec::from_iter(&creations), "stand_in")?;
-                let mut refused = Vec::new();
-                for (stand_in, outcome) in open.into_iter().zip(outcomes) {
-                    match outcome {
-                        Outcome::Refused(why) if form == Form::WithoutClass => return Err(why),
-                        Outcome::Refused(_) => refused.push(stand_in),
-                        Outcome::Written | Outcome::Repeated | Outcome::KeyTaken => {}
-                    }
-                }
-                open = refused;
-            }
-        }
-        Ok(())
-    }
-
-    fn request(&self, creation: &Creation) -> WriteRequest {
-        let Creation { content, key, request } = creation;
+    fn request(&self, creation: &Creation<'_>) -> WriteRequest {
         let one = 10_u64.saturating_pow(self.rules.decimals.0.into());
-        let change = Change::Create(content.clone().to(self.issuer.public(), one));
-        let name = key.as_ref().map(|key| NamedRequest::new(key.as_str(), request.as_str()));
-        self.call.write_request(vec![Step::new(change, Arc::clone(&self.issuer))], name)
+        let change = Change::Create(creation.content.clone().to(self.issuer.public(), one));
+        let steps = vec![Step::new(change, Arc::clone(&self.issuer))];
+        self.call.write_request(steps, creation.name.cloned())
     }
 
     fn count(&self, outcome: &Outcome, written: &str) {
         let (of_event, of_write) = match outcome {
             Outcome::Written => (written, "committed"),
             Outcome::Repeated => ("repeated", "repeated"),
-            Outcome::KeyTaken | Outcome::Refused(_) => return,
+            Outcome::Incomparable | Outcome::Refused(_) => return,
         };
         let metrics = &self.call.service.metrics;
         metrics.gateway_events.with_label_values(&[of_event]).inc();
@@ -162,16 +225,23 @@ impl<'a, 'call> Writer<'a, 'call> {
     }
 }
 
+fn takes_no_stand_in(stand_in: &StandIn, mut refusal: Rejection) -> Rejection {
+    let StandIn { number, code, .. } = stand_in;
+    refusal.0.detail = format!(
+        "event {number} has the fault {code}, and its class takes no stand-in: {}. Declare a version of the class that \
+         takes one. Other events of this request may be written",
+        refusal.0.detail
+    );
+    refusal
+}
+
+/// A key follows from the content, so any use of it is a repetition.
 fn outcome_of(result: cairn_client::Result<Vec<Sent>>) -> Result<Outcome, Rejection> {
     let error = match result {
-        Ok(sent) if sent.iter().any(Sent::is_pruned) => return Ok(Outcome::KeyTaken),
         Ok(sent) if sent.iter().all(|sent| sent.resubmitted) => return Ok(Outcome::Repeated),
         Ok(_) => return Ok(Outcome::Written),
         Err(error) => error,
     };
-    if error.is_closed_key() {
-        return Ok(Outcome::KeyTaken);
-    }
     // The class names these readers, and no event does.
     if let Error::Sealing(cause) = &error
         && let SealingError::Envelope(SealError::Readers(..) | SealError::WeakKey(_)) = **cause
@@ -180,7 +250,7 @@ fn outcome_of(result: cairn_client::Result<Vec<Sent>>) -> Result<Outcome, Reject
     }
     let rejection = Rejection::from(error);
     if rejection.0.code == ErrorCode::IdempotencyKeyUsed {
-        Ok(Outcome::KeyTaken)
+        Ok(Outcome::Repeated)
     } else if FAULTS_OF_CONTENT.contains(&rejection.0.code) {
         Ok(Outcome::Refused(rejection))
     } else {

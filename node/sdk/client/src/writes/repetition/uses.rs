@@ -118,7 +118,7 @@ impl KeyUse {
     }
 
     /// Whether it has lost the term that says for which request it was made.
-    fn is_unreadable(&self) -> bool {
+    pub(super) fn is_unreadable(&self) -> bool {
         match self {
             Self::Stored(earlier) => earlier.transaction.mark().is_some(),
             Self::Pruned(_) => true,
