@@ -21,7 +21,7 @@ export async function warned(sent: Sent, cautions: Promise<string[]>): Promise<S
 
 /** Why an asset or an attestation is not in force. */
 export async function cautionsOfAsset(client: Reads, asset: string): Promise<string[]> {
-  const shown = await unlessPruned(client.asset(asset))
+  const shown = await unlessPruned(client.asset(asset, { holders: 0 }))
   if (shown?.status) return ofState(client, asset, shown.state ?? {})
   // A certified read before protocol 6 has no status, and a node that prunes has only the standing.
   if (!(await client.hasRegisters())) return []
@@ -102,7 +102,7 @@ async function ofState(client: Reads, asset: string, state: Api['AssetState']): 
 }
 
 async function ofWithdrawal(client: Reads, asset: string): Promise<string[]> {
-  const { holders, last_transaction } = await client.asset(asset)
+  const { holders, last_transaction } = await client.asset(asset, { holders: 1 })
   return holders.length > 0 ? [] : ofWithdrawalIn(client, asset, last_transaction.id)
 }
 

@@ -46,6 +46,7 @@ export class Reads {
     return readWhole(this.http, ...parted(path, query))
   }
 
+  /** An asset with its newest 100 unspent outputs, or as many as `holders` says. See `holders_complete`. */
   async asset(id: string, query?: Query<'assets/{id}'>): Promise<Api['AssetNow']> {
     return this.get(route`assets/${checkNoName(id)}`, query)
   }
@@ -203,7 +204,7 @@ export class Reads {
    * have pruned its first arrival, it is found only while one of `owners` has shares.
    */
   async voucher(id: string, owners: readonly PublicKey[] = []): Promise<Api['AssetHome'] | undefined> {
-    const asset = await unlessPruned(currentIfAbsent(this, () => this.asset(id)))
+    const asset = await unlessPruned(currentIfAbsent(this, () => this.asset(id, { holders: 0 })))
     const home = (asset ?? (await anyUnspent(this, id, owners)))?.home
     if (!home || voucherId(home.chain_id, home.asset_id) === id) return home ?? undefined
     throw new InvalidAnswer(`${id} is no voucher for ${home.asset_id}`)
@@ -218,7 +219,7 @@ export class Reads {
     const asset_id = route`${checkNoName(asset)}`
     try {
       const [balance] = await this.balances(key, { ...ownMembers(query ?? {}), asset_id }).toArray()
-      if (!balance) await this.asset(asset)
+      if (!balance) await this.asset(asset, { holders: 0 })
       return balance?.own ?? 0n
     } catch (cause) {
       if (!hasCode(cause, 'NOT_FOUND')) throw cause

@@ -32,7 +32,7 @@ def warn(cautions: Flow[list[str]]) -> Flow[None]:
 def of_asset(session: Session, asset: str) -> Flow[list[str]]:
     """Why an asset or an attestation is not in force."""
     with suppress(Pruned), answer_of(session.url):
-        if "status" in (shown := (yield from reads.asset(session, asset))):
+        if "status" in (shown := (yield from reads.asset(session, asset, holders=0))):
             return (yield from _of_state(session, asset, shown.get("state", {})))
     # A certified read before protocol 6 has no status, and a node that prunes has only the standing.
     now = yield from standing(session, asset)
@@ -153,7 +153,10 @@ def _of_state(session: Session, asset: str, state: models.AssetState) -> Flow[li
 
 
 def _withdrawal(session: Session, asset: str, now: models.Standing) -> Flow[str | None]:
-    if "authority" not in now["rules"] or (found := (yield from reads.asset(session, asset)))["holders"]:
+    if "authority" not in now["rules"]:
+        return None
+    found = yield from reads.asset(session, asset, holders=1)
+    if found["holders"]:
         return None
     return (yield from _withdrawal_in(session, asset, found["last_transaction"]["id"]))
 

@@ -216,7 +216,7 @@ def balance(session: Session, /, owner: str, asset: str, **query: object) -> Flo
 
 
 def asset(session: Session, /, asset: str, **query: object) -> Flow[models.AssetNow]:
-    """An asset with its current owners."""
+    """An asset with its newest 100 unspent outputs, or as many as `holders` says. See `holders_complete`."""
     answer = yield from get(session, f"assets/{checked_id(asset)}", **query)
     return cast(models.AssetNow, answer)
 

@@ -89,7 +89,8 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
                         h2 { "Owners" }
                         @if supply.is_none() && has_accounts { (reader::not_indexed("Issued and retired amounts")) }
                         @if let Some((supply, withdrawn)) = supply.flatten().filter(|(it, _)| it.issued > 1 || it.moved_out > 0 || it.moved_in > 0) { (amounts(&supply, withdrawn, &standing.rules)) }
-                        @if let Some(owners) = holdings::largest(reader, &asset, from)? { (owners) } @else { (holdings::oldest(reader, id, holders)?) }
+                        @let largest = if first_holder == 0 { holdings::largest(reader, &asset, from, holders.is_some())? } else { None };
+                        @if let Some(owners) = largest { (owners) } @else { (holdings::indexed(reader, id, holders, first_holder == 0)?) }
                     }
                     section { h2 { "Origin" } (origin(reader, &asset, &standing)?) (layout::copied(&id.to_string())) }
                 }

@@ -32,6 +32,9 @@ use crate::{
 /// Owners of a page.
 pub(super) const OWNERS_MAX: usize = if cfg!(test) { 100 } else { 500 };
 
+/// An asset with more unspent outputs shows its owners from the index, if that is available.
+const SUMMED_OUTPUTS_MAX: usize = if cfg!(test) { 250 } else { 1000 };
+
 /// More owners are folded.
 const OWNERS_UNFOLDED: usize = 12;
 
@@ -49,13 +52,13 @@ pub(super) fn largest(
     reader: &Reader,
     asset: &Asset,
     from: usize,
+    has_index: bool,
 ) -> Result<Option<Markup>, ApiError> {
-    let unspent::AssetOutputs { outputs, is_complete } = unspent::list_by_asset(
-        reader.query(),
-        asset.id,
-        reader.height,
-        reader.api.settings.unspent_outputs_max,
-    )?;
+    // A list that has begun without the index goes on without it.
+    let most = if has_index && from == 0 { SUMMED_OUTPUTS_MAX } else { usize::MAX };
+    let most = most.min(reader.api.settings.unspent_outputs_max);
+    let unspent::AssetOutputs { outputs, is_complete } =
+        unspent::list_by_asset(reader.query(), asset.id, reader.height, most)?;
     if !is_complete {
         return Ok(None);
     }
@@ -85,13 +88,18 @@ fn keys_of(owners: &Owners) -> Vec<String> {
     }
 }
 
-/// A page of the owners of an asset from the index.
-pub(super) fn oldest(
+/// A page of the owners of an asset from the index: the largest first if the page has them all, or else the oldest.
+pub(super) fn indexed(
     reader: &Reader,
     asset: TransactionId,
     page: Option<Listed<accounts::Holding>>,
+    is_first: bool,
 ) -> Result<Markup, ApiError> {
-    let Some(Listed { items, next }) = page else { return Ok(reader::not_indexed("The owners")) };
+    let Some(Listed { mut items, next }) = page else { return Ok(reader::not_indexed("The owners")) };
+    let is_whole = is_first && next.is_none();
+    if is_whole {
+        items.sort_by_key(|held| std::cmp::Reverse(held.amount));
+    }
     let decimals = reader.decimals(&asset)?;
     let items = items.iter().map(|held| {
         let keys: Vec<_> = held.public_keys.iter().map(ToString::to_string).collect();
@@ -117,7 +125,7 @@ pub(super) fn oldest(
     });
     let items = items.collect::<Result<Vec<_>, ApiError>>()?;
     Ok(html! {
-        p.muted { "The oldest holding is first." }
+        @if !is_whole { p.muted { "The oldest holding is first." } }
         (folded(&items, &more(reader, "holders", next)))
     })
 }

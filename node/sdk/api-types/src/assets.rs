@@ -113,7 +113,7 @@ pub struct AssetNow {
     pub last_transaction: LastTransaction,
     /// Unspent outputs with shares of the asset, newest first.
     pub holders: Vec<Holder>,
-    /// Whether `holders` is complete. It has at most 20,000 outputs, or as many as were requested. Add
+    /// Whether `holders` is complete. It has at most 100 outputs, or as many as were requested. Add
     /// up only a complete list; `/api/v2/outputs?spent=false&asset_id=…` returns all in pages.
     pub holders_complete: bool,
     /// The height at which this is valid.

@@ -71,7 +71,7 @@ impl Client {
         Err(NotFound::Transaction(*id).into())
     }
 
-    /// An asset and its current holders.
+    /// An asset and its newest 100 unspent outputs. [`Client::holders`] lists all its owners.
     ///
     /// # Errors
     /// [`Error::NotFound`] says what has this id, if no asset does.

@@ -5,7 +5,10 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
 };
 
 use cairn_ledger::{
@@ -35,6 +38,17 @@ pub struct MemoryStore {
     pub faults: RwLock<StoreFaults>,
     /// What [`StoreReader::pager`] returns.
     pub pager: RwLock<Option<Arc<crate::paged::Pager>>>,
+    /// What has been read, for tests of costs.
+    pub counts: ReadCounts,
+}
+
+/// Counts the reads of a [`MemoryStore`].
+#[derive(Debug, Default)]
+pub struct ReadCounts {
+    /// The outputs and entries of the registry that were looked up or listed.
+    pub rows: AtomicUsize,
+    /// The reads of a block, or of one of its transactions.
+    pub blocks: AtomicUsize,
 }
 
 /// The faults that a [`MemoryStore`] reports.
@@ -75,6 +89,7 @@ impl MemoryStore {
         Self {
             faults: RwLock::default(),
             pager: RwLock::default(),
+            counts: ReadCounts::default(),
             block_tree: Arc::new(crate::BlockTree::in_memory()),
             maps: RwLock::new(Maps {
                 tip,
@@ -155,6 +170,7 @@ impl StoreReader for MemoryStore {
         if self.faults.read().is_unreachable {
             return Err(StoreError::Unreachable("a test has stopped it".to_owned()));
         }
+        self.counts.rows.fetch_add(reads.outputs.len(), Relaxed);
         let maps = self.maps.read();
         let transactions = reads.transactions.iter();
         let outputs = reads.outputs.iter();
@@ -165,6 +181,7 @@ impl StoreReader for MemoryStore {
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        self.counts.blocks.fetch_add(1, Relaxed);
         let maps = self.maps.read();
         maps.pruned_to.check(height)?;
         Ok(maps.blocks.get(&height).cloned())
@@ -236,6 +253,7 @@ impl StoreReader for MemoryStore {
         } else {
             listed.take(range.most).cloned().collect()
         };
+        self.counts.rows.fetch_add(outputs.len(), Relaxed);
         let next = if outputs.len() == range.most { outputs.last().map(place_of) } else { None };
         Ok(UnspentPart { examined: outputs.len(), outputs, next })
     }

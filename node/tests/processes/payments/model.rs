@@ -118,7 +118,7 @@ fn compare(bank: &Bank, asset: &str, model: &Balances, seed: u64) {
     };
     let queried = bank.shell.values(&["query", "outputs", "--asset", asset, "--unspent", "--all"]);
     assert_eq!(by_owners(&queried), *model, "seed {seed}: cairn query outputs");
-    let holders = list(format!("/api/v2/assets/{asset}"), "holders");
+    let holders = list(format!("/api/v2/assets/{asset}?holders=20000"), "holders");
     assert_eq!(by_owners(&holders), *model, "seed {seed}: the asset in the API");
     let page = |path: String| {
         let (_, html) = Client::new().get(port, &format!("/explorer/{path}")).unwrap();

@@ -12,6 +12,9 @@ use super::{owners::Owners, stored::StoredTransaction};
 /// Maximum number of outputs in a list without pages. This many holders of an asset take 3 MB.
 pub const OUTPUTS_MAX: usize = 20_000;
 
+/// The number of unspent outputs that are shown with an asset, unless the request asks for another.
+pub(crate) const HOLDERS_DEFAULT: usize = 100;
+
 /// An unspent output.
 pub struct Unspent {
     /// The asset whose shares it holds.

@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     Api, ApiState, PathSegment,
+    certified::pinned_height,
     error::ApiError,
     json_text,
     reads::{
@@ -48,8 +49,8 @@ use crate::{
     tag = "assets",
     params(
         ("id" = schema::Id, Path, description = "The asset's id, which is the id of the transaction that created it"),
-        ("holders" = Option<u32>, Query, description = "Maximum number of `holders`, by default 20,000. With 0 the \
-            response costs the same for any number of them", maximum = 20000),
+        ("holders" = Option<u32>, Query, description = "Maximum number of `holders`, by default 100, and 20,000 in a \
+            certified read. `holders_complete` says whether they are all", maximum = 20000),
         ("as_of" = Option<u64>, Query, description = "The height of the response; by default the latest"),
     ),
     responses((status = 200, description = "The asset", body = AssetNow), NotFound, CommonFailures),
@@ -60,10 +61,13 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 
 async fn get_asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["holders", "as_of"]).await?;
-    let mut holders_max = api.settings.unspent_outputs_max;
-    if let Some(requested) = parameters.number_in("holders", 0..=unspent::OUTPUTS_MAX as u64)? {
-        holders_max = holders_max.min(requested as usize);
-    }
+    let wanted = match parameters.number_in("holders", 0..=unspent::OUTPUTS_MAX as u64)? {
+        Some(requested) => requested as usize,
+        // Validators of all releases must sign the same bytes.
+        None if pinned_height().is_some() => unspent::OUTPUTS_MAX,
+        None => unspent::HOLDERS_DEFAULT,
+    };
+    let holders_max = wanted.min(api.settings.unspent_outputs_max);
     let as_of = resolve_height(api, parameters.height("as_of")?).await?;
     let id = parse_id_in_path(id)?;
     let states = StateReader::for_request(api);

@@ -1,6 +1,6 @@
 //! Sums and counts are exact, or the page says that it does not show them.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed, time::Duration};
 
 use cairn_ledger::{
     condition::Condition,
@@ -84,11 +84,26 @@ async fn sums_are_exact_for_a_history_of_any_length() {
             let wanted = holdings(&made, rows);
             assert_eq!(shown(&world, &path).await, wanted, "{payments} payments: {path}");
         }
-        let state = world.get(&format!("/api/v2/assets/{}", made.id)).await.json();
+        let state = world.get(&format!("/api/v2/assets/{}?holders=20000", made.id)).await.json();
         let amount = |held: &Value| held["amount"].as_str().unwrap().parse::<u64>().unwrap();
         let sum: u64 = state["holders"].as_array().unwrap().iter().map(amount).sum();
         assert_eq!((&state["holders_complete"], sum == 1455), (&json!(of_asset), of_asset));
     }
+}
+
+#[tokio::test]
+async fn the_owners_of_many_outputs_come_from_the_index_with_the_largest_first() {
+    let mut rows = Vec::new();
+    for payments in [300, 450] {
+        let world = world();
+        let path = format!("/explorer/assets/{}", paid(&world, payments).id);
+        browse(&world, &path, HTML).await;
+        let before = world.store.counts.rows.load(Relaxed);
+        let page = browse(&world, &path, HTML).await.text;
+        rows.push(world.store.counts.rows.load(Relaxed) - before);
+        assert_eq!(after(&page, "data-amount=\""), Some((455 + payments).to_string().as_str()));
+    }
+    assert_eq!(rows[0], rows[1]);
 }
 
 #[tokio::test]

@@ -25,6 +25,12 @@ use crate::{
 
 type Fields = Vec<(&'static str, String)>;
 
+/// The outputs of one ledger that the table shows.
+const SHOWN_OUTPUTS_MAX: usize = 100;
+
+/// The most outputs that the API returns with an asset.
+const HOLDERS_MAX: usize = 20_000;
+
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
     /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
@@ -45,8 +51,10 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let mut heights = Vec::new();
     let mut caveats = Caveats::default();
     let mut warnings = Vec::new();
+    let mut is_complete = true;
     for (part, id) in parts.iter().filter_map(|part| Some((part, part.asset?))) {
         let found = read(&part.client, &id, is_json)?;
+        is_complete &= !is_cut(&found);
         for mut held in found["holders"].elements().iter().cloned() {
             part.shard.iter().for_each(|(name, _)| held.set("shard", name.as_str()));
             holders.push(held);
@@ -63,7 +71,10 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             part.shard.as_ref().map(|(name, _)| format!(" (shard {name})")).unwrap_or_default();
         let owners = found["holders"].elements().iter().flat_map(|it| it["public_keys"].elements());
         let owners = owners.filter_map(|it| it.as_str()?.parse().ok()).collect();
-        let frozen = here.frozen_owners(&part.client, &owners)?;
+        let mut frozen = here.frozen_owners(&part.client, &owners)?;
+        if let Some(frozen) = &mut frozen {
+            frozen.is_complete &= !is_cut(&found);
+        }
         let mut all = here.warnings();
         all.extend(frozen.iter().filter(|_| !is_json).flat_map(|it| it.warnings(&part.client)));
         warnings.extend(all.into_iter().map(|(name, it)| (name, it + &on)));
@@ -88,6 +99,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         asset.set("shard", home["shard"].clone());
         asset.set("shards", json!(heights));
         asset.set("holders", Json::Array(holders));
+        asset.set("holders_complete", json!(is_complete));
     }
     scales::mark(&mut asset, caveats.decimals());
     if caveats.state != Default::default() {
@@ -133,31 +145,37 @@ fn register_rows(caveats: &Caveats) -> Fields {
     rows
 }
 
-/// An asset on one ledger, with all its holders there.
+/// An asset on one ledger, with its holders there: all for JSON, and the newest for the table.
 fn read(client: &Client, id: &TransactionId, is_json: bool) -> Result<Json, Failure> {
-    let path = format!("/api/v2/assets/{id}");
+    let holders = if is_json { HOLDERS_MAX } else { SHOWN_OUTPUTS_MAX };
+    let path = format!("/api/v2/assets/{id}?holders={holders}");
     let answer = match client.find(&path)? {
         Some(answer) => answer,
         // The check says what has this id. It succeeds only if the asset was committed meanwhile.
         None => client.check_asset(id).and_then(|()| client.get(&path))?,
     };
     let mut asset = answer.json()?;
-    let is_cut = asset["holders_complete"] == false;
     // `holders` has no conditions, which say how many of several owners must sign.
     let is_joint = |held: &Json| held["public_keys"].elements().len() > 1;
-    if is_json && is_cut {
-        asset.set("holders", Json::Array(unspent(client, &asset)?.iter().map(holder).collect()));
+    if is_json && is_cut(&asset) {
+        let outputs = unspent(client, &asset, usize::MAX)?;
+        asset.set("holders", Json::Array(outputs.iter().map(holder).collect()));
         asset.set("holders_complete", json!(true));
-    } else if !is_json && (is_cut || asset["holders"].elements().iter().any(is_joint)) {
-        asset.set("holders", Json::Array(unspent(client, &asset)?));
+    } else if !is_json && asset["holders"].elements().iter().any(is_joint) {
+        asset.set("holders", Json::Array(unspent(client, &asset, SHOWN_OUTPUTS_MAX)?));
     }
     Ok(asset)
 }
 
-/// All unspent outputs of an asset at the height of its state, newest first.
-fn unspent(client: &Client, asset: &Json) -> Result<Vec<Json>, Failure> {
+/// Whether the asset has more unspent outputs than its `holders`.
+fn is_cut(asset: &Json) -> bool {
+    asset["holders_complete"] == false
+}
+
+/// Up to `most` unspent outputs of an asset at the height of its state, newest first.
+fn unspent(client: &Client, asset: &Json, most: usize) -> Result<Vec<Json>, Failure> {
     let query = Query::new().parameter("asset_id", text(&asset["id"])).spent(false).sort("-height");
-    let query = query.parameter("as_of", &asset["as_of"]).page_size(1000);
+    let query = query.parameter("as_of", &asset["as_of"]).page_size(most.min(1000) as u64);
     let mut outputs = Vec::new();
     let mut missing = amount(asset);
     for page in client.library().pages::<Item>("/api/v2/outputs", query) {
@@ -167,6 +185,10 @@ fn unspent(client: &Client, asset: &Json) -> Result<Vec<Json>, Failure> {
             output.set("metadata", Json::Null);
             missing = missing.saturating_sub(amount(&output));
             outputs.push(output);
+        }
+        if outputs.len() >= most {
+            outputs.truncate(most);
+            return Ok(outputs);
         }
         // Only a voucher or an asset of a class can have more shares than at its creation.
         if missing == 0 && asset["class"].is_null() && asset["home"].is_null() {
@@ -233,7 +255,12 @@ fn described(asset: &Json, (warnings, register): (Fields, Fields)) -> String {
     }));
     let has_holders = kind(asset) == "asset" && rows.len() > 1;
     let holders = if has_holders { format!("\n{}", table(&rows)) } else { String::new() };
-    [table(&head), holders, relations::described(asset)].concat()
+    let more = if is_cut(asset) {
+        format!("These are its newest outputs. All owners: cairn asset holders {}\n", text(&asset["id"]))
+    } else {
+        String::new()
+    };
+    [table(&head), holders, more, relations::described(asset)].concat()
 }
 
 fn kind(asset: &Json) -> &str {
@@ -259,10 +286,12 @@ fn fields(asset: &Json) -> Vec<(&str, String)> {
         head.extend(
             class(asset).filter(|_| !asset["class"].is_null()).map(|class| ("class", class)),
         );
-        head.push((
-            "amount",
-            format!("{} on this ledger", scales::of(asset).text(circulating(asset))),
-        ));
+        let amount = if is_cut(asset) {
+            "see cairn asset supply".to_owned()
+        } else {
+            format!("{} on this ledger", scales::of(asset).text(circulating(asset)))
+        };
+        head.push(("amount", amount));
         head.extend(asset["class"].is_null().then(|| ("unit", scales::UNIT_OF_VOUCHER.to_owned())));
         return head;
     }
@@ -317,13 +346,17 @@ fn class(asset: &Json) -> Option<String> {
     })
 }
 
-/// The shares of an asset, or the subject of a statement and whether it holds. `holders` must be complete.
+/// The shares of an asset, or the subject of a statement and whether it holds.
 fn state(asset: &Json) -> Vec<(&'static str, String)> {
     let held = circulating(asset);
     let decimals = scales::of(asset);
     let about = &asset["about"];
     let first = decimals.text(amount(asset));
     match kind(asset) {
+        "asset" if is_cut(asset) => vec![(
+            "amount",
+            format!("{first} at its creation; cairn asset supply has the amount in circulation"),
+        )],
         "asset" if held == amount(asset) => vec![("amount", first)],
         "asset" if asset["may_be_away"] == true => vec![(
             "amount",
@@ -413,6 +446,19 @@ mod tests {
     }
 
     #[test]
+    fn the_table_asks_for_few_holders_and_adds_up_only_all() {
+        let cut = r#"{"id":"a","kind":"asset","amount":"9","holders":[{"amount":"4"}],"holders_complete":false}"#;
+        let stub = Stub::start(vec![(200, cut)]);
+        let settings = Settings { urls: vec![stub.url.clone()], ca: None, api_key: None };
+        let asset = read(&Client::with(settings).unwrap(), &TransactionId([1; 32]), false).unwrap();
+        let asked = stub.asked();
+        assert!(asked.len() == 1 && asked[0].contains("?holders=100"), "{asked:?}");
+        let reported = described(&asset, Default::default());
+        assert!(reported.contains("All owners: cairn asset holders a"), "{reported}");
+        assert!(!reported.contains("4 in circulation"), "{reported}");
+    }
+
+    #[test]
     fn holders_are_read_at_one_height_until_they_have_all_shares() {
         let pages = vec![
             (200, r#"{"as_of":7,"items":[{"amount":"4"}],"next_cursor":"c"}"#),
@@ -433,8 +479,8 @@ mod tests {
                 json!({ "id": "a", "amount": shares, "as_of": 7, "kind": kind, "class": class }),
             );
             let settings = Settings { urls: vec![stub.url.clone()], ca: None, api_key: None };
-            let found =
-                unspent(&Client::with(settings).unwrap(), &asset).ok().map(|outputs| outputs.len());
+            let found = unspent(&Client::with(settings).unwrap(), &asset, usize::MAX);
+            let found = found.ok().map(|outputs| outputs.len());
             let asked = stub.asked();
             assert_eq!((found, asked.len()), (holders, requests), "{shares}");
             assert!(asked.iter().all(|request| request.contains("&as_of=7&")), "{asked:?}");

@@ -44,7 +44,7 @@ pub(crate) struct FrozenOwners {
     /// Each with the statement that froze it.
     frozen: Vec<(PublicKey, TransactionId)>,
     /// Whether all owners were checked.
-    is_complete: bool,
+    pub(super) is_complete: bool,
 }
 
 impl Caveats {
@@ -217,7 +217,7 @@ impl FrozenOwners {
             )
         });
         let unchecked = (!self.is_complete).then(|| {
-            ("owners", format!("only {OWNERS_CHECKED_MAX} were checked for a freeze: cairn authority show --class {} --owner KEY checks one", self.class))
+            ("owners", format!("at most {OWNERS_CHECKED_MAX} were checked for a freeze: cairn authority show --class {} --owner KEY checks one", self.class))
         });
         rows.chain(unchecked).collect()
     }
