@@ -39,6 +39,7 @@ mod erased;
 mod feed;
 mod lists;
 pub mod origin;
+mod outline;
 mod proofs;
 pub mod pruned;
 mod receipts;
@@ -48,6 +49,7 @@ pub mod streams;
 mod visible;
 
 pub use checks::Checks;
+pub use outline::Outline;
 pub use visible::KnownErasures;
 
 use cairn_history::History;
@@ -122,6 +124,7 @@ pub struct Query {
     /// The last result of [`Query::activity`].
     activity: Mutex<Vec<activity::BlockActivity>>,
     proofs: Mutex<proofs::ProofCache>,
+    outlines: Mutex<outline::OutlineCache>,
     authorities: Mutex<erased::AuthorityCache>,
     /// Counts the changes of stored blocks, so that a block that was read before a change is not cached after it.
     generation: AtomicU64,
@@ -148,6 +151,7 @@ impl Query {
             last_time: Mutex::default(),
             activity: Mutex::default(),
             proofs: Mutex::default(),
+            outlines: Mutex::default(),
             authorities: Mutex::default(),
             generation: AtomicU64::new(0),
             list_max: LIST_MAX,
@@ -345,6 +349,7 @@ impl Query {
         self.generation.fetch_add(1, SeqCst);
         recent_blocks.clear();
         *self.proofs.lock() = proofs::ProofCache::default();
+        self.outlines.lock().clear();
     }
 
     /// Reads a block through the cache.

@@ -57,8 +57,11 @@ pub fn read_last_entry(
     };
     // Most reads are of the latest state, so the newest entry is tried before a binary search.
     let newest = in_registry(store, |registry, view| registry.length(view, series))?;
+    if newest == 0 {
+        return Ok(None);
+    }
     let entry = read_if_written(newest)?;
-    if entry.is_some() || newest <= 1 {
+    if entry.is_some() || newest == 1 {
         return Ok(entry);
     }
     let number = last_where(newest.into(), |number| Ok(read_if_written(number as u32)?.is_some()))?;

@@ -57,10 +57,15 @@ impl Query {
     }
 
     /// The version of a class that was current at `as_of`; 0 if there was none.
-    pub(crate) fn class_version_at(&self, name: &str, as_of: Height) -> Result<u32, StoreError> {
+    pub fn class_version_at(&self, name: &str, as_of: Height) -> Result<u32, StoreError> {
         let newest = self.in_registry(|registry, view| registry.version(view, name))?;
-        let is_declared =
-            |version| Ok(self.entry(class_key(name, version as u32), as_of)?.is_some());
+        let is_declared = |version: u64| -> Result<bool, StoreError> {
+            Ok(self.entry(class_key(name, version as u32), as_of)?.is_some())
+        };
+        // Most reads are of the latest state, so the newest version is tried before a binary search.
+        if newest == 0 || is_declared(u64::from(newest))? {
+            return Ok(newest);
+        }
         Ok(last_where(newest.into(), is_declared)? as u32)
     }
 

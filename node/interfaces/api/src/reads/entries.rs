@@ -85,21 +85,21 @@ pub fn complete_balance(
     let mut entry = BalanceEntry::from(balance);
     let rules = asset_rules(query, balance.asset_id, as_of)?;
     entry.decimals = rules.decimals;
-    let can_be_frozen = rules.grants(Power::Freeze);
-    if !can_be_frozen && rules.expires_field.is_none() {
-        return Ok(entry);
+    if rules.expires_field.is_some() {
+        let figures =
+            query.in_registry(|registry, view| registry.figures(view, balance.asset_id))?;
+        entry.expires_ms = figures.expires_ms;
     }
-    let standing = query.standing(balance.asset_id, as_of)?;
-    entry.frozen_by = standing.frozen_by;
-    entry.expires_ms = standing.expires_ms;
-    // If the asset is not frozen, its owner may be.
-    if can_be_frozen
-        && entry.frozen_by.is_none()
-        && let Some(class) = standing.class
+    if rules.grants(Power::Freeze)
+        && let Some(class) = query.class_reference(balance.asset_id)?
     {
-        let freezes = query.freezes(&class.name, Subject::Key(owner), as_of)?;
-        if freezes.frozen {
-            entry.frozen_by = freezes.id;
+        // If the asset is not frozen, its owner may be.
+        for subject in [Subject::Asset(balance.asset_id), Subject::Key(owner)] {
+            let freezes = query.freezes(&class.name, subject, as_of)?;
+            if freezes.frozen {
+                entry.frozen_by = freezes.id;
+                break;
+            }
         }
     }
     Ok(entry)

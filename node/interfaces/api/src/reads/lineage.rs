@@ -1,30 +1,36 @@
 //! The *lineage* of an asset: its *descendants*, which were made from it by splits and merges, and its *ancestors*, from
 //! which it was made. Both lists have each asset once, and a page continues after the place of its last asset.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use cairn_api_types::{Holder, Reference, registers::Relative};
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
 };
-use cairn_query::{OutputPlace, Query, StoreError};
+use cairn_query::{AssetRange, Outline, OutputPlace, Query, StoreError};
 use cairn_search::{Label, PageToken, Rows, Search, Selection};
 
 use super::{
     assets::creation_place,
     records::present_asset,
     state::StateReader,
-    stored::StoredTransaction,
-    unspent::{self, AssetOutputs, Unspent},
+    unspent::{self, AssetOutputs, HOLDERS_DEFAULT, Unspent},
 };
 use crate::error::ApiError;
 
 /// Maximum number of assets that are read for one page.
 const READ_MAX: usize = 100_000;
 
-/// Maximum number of unspent outputs of a [`Relative`].
-const HOLDERS_MAX: usize = 100;
+/// The first search for the parts of a parent asks for so many, and each further one for so many times more. A page may
+/// end among the descendants of the first part, so it does not ask for all at once.
+const PARTS_STEP: usize = 4;
+
+/// The most parts for which one search asks.
+const PARTS_MAX: usize = 256;
+
+/// Reading so many transactions of an asset costs less than a search for its parts.
+const SHORT_HISTORY_MAX: usize = 4;
 
 /// An asset of a lineage.
 #[derive(Clone, Debug)]
@@ -47,6 +53,22 @@ pub struct Lineage<'q> {
     descends: HashMap<TransactionId, bool>,
 }
 
+/// The parts of one parent, in the order of the chain, as far as they have been searched.
+struct Parts {
+    /// Those that were found, and that the walk has not reached.
+    found: VecDeque<TransactionId>,
+    /// The place after which the next search begins.
+    after: Option<Place>,
+    /// The number of parts for which the next search asks; 0 if there are no more.
+    most: usize,
+}
+
+impl From<&Outline> for Member {
+    fn from(creation: &Outline) -> Self {
+        Self { id: creation.asset, place: creation.place, parents: creation.parents.clone() }
+    }
+}
+
 fn in_chain(place: Place) -> (Height, u32) {
     (place.height, place.index)
 }
@@ -59,7 +81,7 @@ impl<'q> Lineage<'q> {
         as_of: Height,
     ) -> Result<Option<Self>, StoreError> {
         let Some(place) = creation_place(query, &root, as_of)? else { return Ok(None) };
-        let root = read_member(query, place)?;
+        let root = Member::from(&*query.outline(place)?);
         let descends = HashMap::from([(root.id, true)]);
         Ok(Some(Self { query, as_of, root, members: HashMap::new(), descends }))
     }
@@ -96,48 +118,78 @@ impl<'q> Lineage<'q> {
         most: usize,
     ) -> Result<Vec<Member>, ApiError> {
         let mut current = match after {
-            Some(place) => read_member(self.query, place)?,
+            Some(place) => Member::from(&*self.query.outline(place)?),
             None => self.root.clone(),
         };
         let mut found = Vec::new();
-        let mut last_child = None;
+        let mut parts = self.parts_of(current.id)?;
+        // The assets above `current` through which this page has come, each with its remaining parts.
+        let mut path = Vec::new();
         while found.len() < most {
-            if let Some(child) = self.next_child(search, current.id, last_child)? {
+            if let Some(child) = self.next_child(search, current.id, &mut parts)? {
                 found.push(child.clone());
-                (current, last_child) = (child, None);
+                path.push((current, parts));
+                parts = self.parts_of(child.id)?;
+                current = child;
+            } else if let Some(above) = path.pop() {
+                (current, parts) = above;
             } else if current.id == self.root.id {
                 break;
             } else {
                 let parent = self.parent_in_lineage(&current, None)?.ok_or(ApiError::Cursor)?;
-                (current, last_child) = (self.member(parent)?, Some(current.place));
+                let after = Some(current.place);
+                parts = Parts { found: VecDeque::new(), after, most: PARTS_STEP };
+                current = self.member(parent)?;
             }
         }
         Ok(found)
     }
 
-    /// The first asset after a place that stands under this parent.
+    /// The parts of an asset before the first search. A split retires shares of its parents, so an asset whose whole
+    /// history retires none needs no search.
+    fn parts_of(&self, asset: TransactionId) -> Result<Parts, StoreError> {
+        let most = SHORT_HISTORY_MAX + 1;
+        let newest = AssetRange { to: self.as_of, newest_first: true, after: None, most };
+        let places = self.query.transactions_along(&asset, &newest)?;
+        let mut may_have_parts = places.len() > SHORT_HISTORY_MAX;
+        for place in places {
+            may_have_parts = may_have_parts || self.query.outline(place)?.retires;
+        }
+        let most = if may_have_parts { PARTS_STEP } else { 0 };
+        Ok(Parts { found: VecDeque::new(), after: None, most })
+    }
+
+    /// Takes the next of a parent's parts that stands under this parent.
     fn next_child(
         &mut self,
         search: &Search,
         parent: TransactionId,
-        mut after: Option<Place>,
+        parts: &mut Parts,
     ) -> Result<Option<Member>, ApiError> {
         self.descends.insert(parent, true);
         loop {
+            while let Some(id) = parts.found.pop_front() {
+                let child = self.member(id)?;
+                if self.parent_in_lineage(&child, Some(parent))? == Some(parent) {
+                    return Ok(Some(child));
+                }
+            }
+            if parts.most == 0 {
+                return Ok(None);
+            }
             let token =
                 |transaction| PageToken::after_output(OutputPlace { transaction, index: 0 });
-            let children = Selection {
+            let selection = Selection {
                 labels: vec![Label::Parent(parent)],
-                after: after.map(token),
-                most: 1,
+                after: parts.after.map(token),
+                most: parts.most,
                 ..Selection::all(Rows::Assets, self.as_of)
             };
-            let Some(row) = search.select(&children)?.found.rows.pop() else { return Ok(None) };
-            let child = self.member(row.transaction)?;
-            if self.parent_in_lineage(&child, Some(parent))? == Some(parent) {
-                return Ok(Some(child));
-            }
-            after = Some(row.place);
+            let page = search.select(&selection)?.found;
+            parts.after = page.rows.last().map(|row| row.place);
+            parts.found.extend(page.rows.iter().map(|row| row.transaction));
+            let has_more = page.next.is_some() && parts.after.is_some();
+            parts.most = if has_more { PARTS_MAX.min(parts.most * PARTS_STEP) } else { 0 };
         }
     }
 
@@ -185,17 +237,12 @@ impl<'q> Lineage<'q> {
                 format!("a page of this lineage needs more than {READ_MAX} assets: use SQL");
             return Err(ApiError::TooMuch(advice));
         }
-        let place = creation_place(self.query, &id, self.as_of)?;
-        let place = place.ok_or_else(|| ApiError::missing("asset", id, self.as_of))?;
-        let member = read_member(self.query, place)?;
+        let creation = self.query.first_outline(&id)?;
+        let creation = creation.ok_or_else(|| ApiError::missing("asset", id, self.as_of))?;
+        let member = Member::from(&*creation);
         self.members.insert(id, member.clone());
         Ok(member)
     }
-}
-
-fn read_member(query: &Query, place: Place) -> Result<Member, StoreError> {
-    let stored = StoredTransaction::read(query, place, None)?;
-    Ok(Member { id: stored.asset(), place, parents: stored.terms.parents })
 }
 
 /// A member with its status and its holders, and the bytes that were read for it.
@@ -211,14 +258,15 @@ pub(crate) fn read_relative(
     let status = judged.status.unwrap_or_else(|| state.status(0));
     let mut relative = Relative::new(present.value, status, state);
     let AssetOutputs { outputs, is_complete } =
-        unspent::list_by_asset(query, member.id, as_of, HOLDERS_MAX)?;
+        unspent::list_by_asset(query, member.id, as_of, HOLDERS_DEFAULT)?;
     relative.holders = outputs.into_iter().map(to_holder).collect();
     relative.holders_complete = is_complete;
     if query.rules_of_asset(member.id)?.custody {
         relative.custodian = query.standing(member.id, as_of)?.custodian;
     }
-    // A holder takes about so many bytes of JSON.
-    let bytes = present.bytes + 200 * relative.holders.len();
+    // A holder and a frozen ancestor each take about so many bytes of JSON.
+    let entries = relative.holders.len() + relative.state.frozen_parents.len();
+    let bytes = present.bytes + 200 * entries;
     Ok((relative, bytes))
 }
 

@@ -19,17 +19,17 @@ use cairn_ledger::{
     registry::Kind,
     terms::Subject,
 };
-use cairn_query::{AssetRange, Query, StoreError, UnspentList, UnspentRange};
+use cairn_query::{AssetRange, Outline, Query, StoreError, UnspentList, UnspentRange};
 
 use super::{
-    assets::{Circulation, circulation, creation_place},
+    assets::{Circulation, circulation},
     records::revision_at,
     stored::StoredTransaction,
     unspent,
 };
 use crate::{Api, certified};
 
-/// Maximum number of ancestors that are checked for freezes, the nearest first. Each costs a read of its CREATE.
+/// Maximum number of ancestors that are checked for freezes, the nearest first. Each costs about three lookups.
 const ANCESTORS_MAX: usize = 256;
 
 /// Reads the states of the assets of one answer, which has one height. It reads each class and each ancestor once.
@@ -69,13 +69,11 @@ struct ClassKey {
     version: u32,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 struct Ancestor {
+    creation: Arc<Outline>,
     frozen_by: Option<TransactionId>,
     is_withdrawn: bool,
-    /// The parents of a voucher stay at its home.
-    is_voucher: bool,
-    parents: Vec<TransactionId>,
 }
 
 impl StateReader {
@@ -180,8 +178,7 @@ impl StateReader {
                 if place.height <= query.dropped_to() {
                     state.parents_unchecked = true;
                 } else {
-                    let parents = StoredTransaction::read(query, place, None)?.terms.parents;
-                    self.add_ancestors(query, parents, as_of, &mut state)?;
+                    self.add_ancestors(query, &query.outline(place)?.parents, as_of, &mut state)?;
                 }
             }
             self.status(query, &state, as_of)
@@ -241,7 +238,7 @@ impl StateReader {
         let protocol = query.history().rules();
         let mut rules = Arc::<RegisterRules>::default();
         if protocol.has_registers() {
-            self.add_ancestors(query, asset.parents.clone(), as_of, &mut state)?;
+            self.add_ancestors(query, &asset.parents, as_of, &mut state)?;
             // A voucher has no CREATE on this shard. The registry has recorded its class at its first arrival.
             match (&asset.class, asset.home) {
                 (_, Some(_)) => rules = Arc::new(query.rules_of_asset(asset.id)?),
@@ -301,13 +298,10 @@ impl StateReader {
                 query.is_linked()? && !query.rules_of_asset(asset)?.stays_at_home()
             }
         };
-        let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
-        let Some(place) = query.transactions_along(&asset, &newest)?.pop() else { return Ok(None) };
-        let last = StoredTransaction::read(query, place, None)?;
-        Ok(Some(match last.register.authority {
-            Some(authority) if authority.act == Power::Withdraw => End::Withdrawn(last.id),
-            _ if has_moved => End::MovedAway,
-            _ => End::Retired,
+        Ok(Some(match last_withdrawal(query, asset, as_of)? {
+            Some(withdrawal) => End::Withdrawn(withdrawal),
+            None if has_moved => End::MovedAway,
+            None => End::Retired,
         }))
     }
 
@@ -329,11 +323,11 @@ impl StateReader {
     fn add_ancestors(
         &mut self,
         query: &Query,
-        parents: Vec<TransactionId>,
+        parents: &[TransactionId],
         as_of: Height,
         state: &mut AssetState,
     ) -> Result<(), StoreError> {
-        let mut unvisited = VecDeque::from(parents);
+        let mut unvisited = VecDeque::from(parents.to_vec());
         let mut seen = HashSet::new();
         while let Some(id) = unvisited.pop_front() {
             if !seen.insert(id) {
@@ -344,15 +338,16 @@ impl StateReader {
                 break;
             }
             match self.cached_ancestor(query, id, as_of)? {
-                Some(Ancestor { frozen_by, is_withdrawn, is_voucher, parents }) => {
-                    state.parents_unchecked |= is_voucher && self.has_status();
+                Some(Ancestor { creation, frozen_by, is_withdrawn }) => {
+                    // The parents of a voucher stay at its home.
+                    state.parents_unchecked |= creation.is_payout && self.has_status();
                     if let Some(freeze) = frozen_by {
                         state.frozen_parents.push(FrozenParent::new(id, freeze));
                     }
                     if is_withdrawn {
                         state.withdrawn_parents.push(id);
                     }
-                    unvisited.extend(parents);
+                    unvisited.extend(&creation.parents);
                 }
                 None => state.parents_unchecked = true,
             }
@@ -372,7 +367,7 @@ impl StateReader {
         }
         let ancestor = match self.read_ancestor(query, id, as_of) {
             Err(StoreError::Pruned { .. }) => None,
-            result => Some(result?),
+            result => result?,
         };
         self.ancestors.insert(id, ancestor.clone());
         Ok(ancestor)
@@ -383,25 +378,20 @@ impl StateReader {
         query: &Query,
         id: TransactionId,
         as_of: Height,
-    ) -> Result<Ancestor, StoreError> {
-        // A parent always exists, because the split has retired shares of it. If its creation is pruned, this read
-        // fails with `StoreError::Pruned`. So the `else` is never reached.
-        let Some(place) = creation_place(query, &id, as_of)? else {
-            return Ok(Ancestor::default());
-        };
-        let stored = StoredTransaction::read(query, place, None)?;
-        self.ancestor_bytes += stored.size_bytes;
-        let class = AssetClass::of(&stored.terms);
-        let frozen_by = freeze_in_force(query, id, class.as_ref(), as_of)?;
-        let is_withdrawn = match &class {
+    ) -> Result<Option<Ancestor>, StoreError> {
+        let Some(creation) = query.first_outline(&id)? else { return Ok(None) };
+        // The size counts also if the outline was cached, so that a page ends at the same row on every validator.
+        self.ancestor_bytes += creation.size_bytes;
+        let frozen_by = freeze_in_force(query, id, creation.class.as_ref(), as_of)?;
+        let is_withdrawn = match &creation.class {
             Some(class) if self.has_status() => {
                 self.class_rules(query, class)?.grants(Power::Withdraw)
-                    && matches!(self.end_of(query, id, as_of)?, Some(End::Withdrawn(_)))
+                    && last_withdrawal(query, id, as_of)?.is_some()
+                    && self.end_of(query, id, as_of)?.is_some()
             }
             Some(_) | None => false,
         };
-        let is_voucher = stored.terms.payout().is_some();
-        Ok(Ancestor { frozen_by, is_withdrawn, is_voucher, parents: stored.terms.parents })
+        Ok(Some(Ancestor { creation, frozen_by, is_withdrawn }))
     }
 }
 
@@ -411,18 +401,27 @@ enum End {
     MovedAway,
 }
 
+/// The last transaction of an asset, if it is an authority's withdrawal.
+fn last_withdrawal(
+    query: &Query,
+    asset: TransactionId,
+    as_of: Height,
+) -> Result<Option<TransactionId>, StoreError> {
+    let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
+    let Some(place) = query.transactions_along(&asset, &newest)?.pop() else { return Ok(None) };
+    let last = query.outline(place)?;
+    Ok(last.is_withdrawal.then_some(last.id))
+}
+
 /// The id of the freeze that stops an asset. A freeze counts only if the asset's rules grant the power to freeze.
-/// `Query::standing` checks that, but reads the whole class, so it is called only if there is a freeze.
 pub(crate) fn freeze_in_force(
     query: &Query,
     asset: TransactionId,
     class: Option<&AssetClass>,
     as_of: Height,
 ) -> Result<Option<TransactionId>, StoreError> {
-    match class {
-        Some(class) if query.freezes(&class.name, Subject::Asset(asset), as_of)?.frozen => {
-            Ok(query.standing(asset, as_of)?.frozen_by)
-        }
-        Some(_) | None => Ok(None),
-    }
+    let Some(class) = class else { return Ok(None) };
+    let freezes = query.freezes(&class.name, Subject::Asset(asset), as_of)?;
+    let is_frozen = freezes.frozen && query.accepted_rules(asset, as_of)?.grants(Power::Freeze);
+    Ok(freezes.id.filter(|_| is_frozen))
 }
