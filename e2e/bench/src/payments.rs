@@ -70,8 +70,7 @@ pub(crate) async fn keep_reading(addresses: &[String]) -> anyhow::Error {
     }
 }
 
-/// Reads the balances of one key, which makes the index of accounts follow the chain for a minute.
-/// It is no error if that index is still behind.
+/// Reads the balances of one key. It is no error if they need the index of accounts, and that is still behind.
 pub(crate) async fn read_balances(address: &str, number: usize) -> anyhow::Result<()> {
     let path = format!("/api/v2/accounts/{}/balances", key(number * PAYEE_STEP).public());
     let answer = Connection::open(address).await?.get(&path).await?;

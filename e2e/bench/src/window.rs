@@ -268,7 +268,8 @@ pub(crate) async fn caught_up(federation: &Federation, with_accounts: bool) -> a
             }
             if with_accounts {
                 read_balances(address, 0).await?;
-                is_behind |= metric(&admin, "cairn_accounts_height").await? < height;
+                // An index that no read has needed stays at 0.
+                is_behind |= (1..height).contains(&metric(&admin, "cairn_accounts_height").await?);
             }
         }
         if !is_behind {

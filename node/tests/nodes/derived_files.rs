@@ -132,6 +132,7 @@ fn write_history(ledger: &Ledger) -> Vec<String> {
         "/api/v1/assets?search=Brightwater".to_owned(),
         "/api/v1/blocks/1".to_owned(),
         format!("/api/v2/accounts/{buyer}/balances"),
+        format!("/api/v2/assets/{coin}/holders"),
         "/api/v2/assets?since=2000-01-01&sort=height&limit=1".to_owned(),
         "/api/v2/erasures".to_owned(),
     ]

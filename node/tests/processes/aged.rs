@@ -148,7 +148,7 @@ impl AgedLedger {
         self.node().start();
         self.await_answer(&format!("{PAGE}&min_height={height}"));
         self.await_answer(&format!(
-            "/api/v2/accounts/{}/balances?min_height={height}",
+            "/api/v2/accounts/{}/escrows?min_height={height}",
             issuer().public()
         ));
         self.node().stop();

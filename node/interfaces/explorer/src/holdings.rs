@@ -95,7 +95,9 @@ pub(super) fn indexed(
     page: Option<Listed<accounts::Holding>>,
     is_first: bool,
 ) -> Result<Markup, ApiError> {
-    let Some(Listed { mut items, next }) = page else { return Ok(reader::not_indexed("The owners")) };
+    let Some(Listed { mut items, next }) = page else {
+        return Ok(reader::not_indexed("The owners"));
+    };
     let is_whole = is_first && next.is_none();
     if is_whole {
         items.sort_by_key(|held| std::cmp::Reverse(held.amount));

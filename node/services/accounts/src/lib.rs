@@ -12,7 +12,7 @@
 //! * `posting`: a transaction's effect on each key. `source` gets it from the store, `writer` turns it into rows, and
 //!   `reader` reads them. `prefetch` reads the writer's rows in advance.
 //! * `cursor`: the threads that open the table and add blocks.
-//! * `unindexed`: balances from the store alone, while the index is behind.
+//! * `unindexed`: balances from the store alone, for keys with few outputs and while the index is behind.
 
 use std::{
     path::{Path, PathBuf},
@@ -47,7 +47,7 @@ pub use cursor::remove_if_unusable;
 use cursor::{Cursor, Demand, Progress, Shared};
 pub use posting::add_counterparties;
 pub use reader::{AccountsAt, Listed, MovementRange};
-pub use unindexed::{NotSummed, UnindexedAccount};
+pub use unindexed::{NotSummed, SumLimits, UnindexedAccount};
 
 /// The name of the index in a validator's data directory.
 pub const DIRECTORY: &str = "accounts";
@@ -131,8 +131,13 @@ impl Accounts {
     }
 
     /// Reads the balances of a key after a stored block without the index; `None` on a node that prunes.
-    pub fn unindexed(&self, owner: PublicKey, height: Height) -> Option<UnindexedAccount> {
-        Some(UnindexedAccount::new(Arc::clone(self.store.as_ref()?), owner, height))
+    pub fn unindexed(
+        &self,
+        owner: PublicKey,
+        height: Height,
+        limits: SumLimits,
+    ) -> Option<UnindexedAccount> {
+        Some(UnindexedAccount::new(Arc::clone(self.store.as_ref()?), owner, height, limits))
     }
 
     /// Writes the newest rows to disk, and ends the thread.

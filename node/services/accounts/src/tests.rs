@@ -285,7 +285,8 @@ async fn issues_add_up_beyond_64_bits_and_declarations_and_statements_are_no_hol
         .commit(draft(json!({"a": 1})).with(|it| it.about = Some(Subject::Asset(asset))).sign());
     let total = 3 * i128::from(AMOUNT_MAX) - 1;
     assert_eq!(chain.amounts().await, [total]);
-    let unindexed = chain.open().unindexed(public(1), chain.store.tip().height).unwrap();
+    let unindexed =
+        chain.open().unindexed(public(1), chain.store.tip().height, SumLimits::LARGE).unwrap();
     let amounts = unindexed.balances(0, 10).unwrap().items.into_iter().map(|row| row.amounts.own);
     assert_eq!(Vec::from_iter(amounts), [total]);
     chain.commit(

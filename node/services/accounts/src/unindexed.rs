@@ -17,15 +17,24 @@ use foldhash::HashMap;
 
 use crate::{Listed, posting::Posting, source::simple_shares};
 
-/// A read looks at so many outputs at most, like other requests.
-const OUTPUTS_MAX: usize = UnspentRange::PASSED_MAX;
-
 /// The outputs that are read from the store at a time.
 const PART_OUTPUTS: usize = 4096;
 
-/// A read parses transactions of so many bytes at most: the first of each asset, and those with outputs that are not
-/// simple. That is some thousand ordinary ones.
-const PARSED_BYTES_MAX: usize = 16 << 20;
+/// The limits of one read.
+#[derive(Clone, Copy, Debug)]
+pub struct SumLimits {
+    /// The outputs that it looks at.
+    outputs: usize,
+    /// The bytes of the transactions that it parses: the first of each asset, and those with outputs that are not simple.
+    parsed_bytes: usize,
+}
+
+impl SumLimits {
+    /// Work that costs less than keeping the index current.
+    pub const SMALL: Self = Self { outputs: 100, parsed_bytes: 256 << 10 };
+    /// As many outputs as other requests look at, and some thousand ordinary transactions.
+    pub const LARGE: Self = Self { outputs: UnspentRange::PASSED_MAX, parsed_bytes: 16 << 20 };
+}
 
 /// Why the unspent outputs give no balance.
 #[derive(Debug, thiserror::Error)]
@@ -43,6 +52,7 @@ pub struct UnindexedAccount {
     store: Arc<dyn StoreReader>,
     owner: PublicKey,
     height: Height,
+    limits: SumLimits,
     parsed_bytes: usize,
 }
 
@@ -57,8 +67,13 @@ struct Outputs {
 }
 
 impl UnindexedAccount {
-    pub(crate) fn new(store: Arc<dyn StoreReader>, owner: PublicKey, height: Height) -> Self {
-        Self { store, owner, height, parsed_bytes: 0 }
+    pub(crate) fn new(
+        store: Arc<dyn StoreReader>,
+        owner: PublicKey,
+        height: Height,
+        limits: SumLimits,
+    ) -> Self {
+        Self { store, owner, height, limits, parsed_bytes: 0 }
     }
 
     /// The same as [`crate::AccountsAt::balance_row`].
@@ -88,9 +103,10 @@ impl UnindexedAccount {
     fn outputs_by_asset(&self, list: UnspentList) -> Result<Vec<Outputs>, NotSummed> {
         let mut assets: Vec<Outputs> = Vec::new();
         let mut positions = HashMap::default();
-        let mut range = UnspentRange::first(list, self.height, PART_OUTPUTS);
+        let most = PART_OUTPUTS.min(self.limits.outputs + 1);
+        let mut range = UnspentRange::first(list, self.height, most);
         let mut examined = 0;
-        while examined <= OUTPUTS_MAX {
+        while examined <= self.limits.outputs {
             let part = self.store.unspent_outputs(&range)?;
             examined += part.examined;
             for UnspentOutput { place, at, row } in part.outputs {
@@ -139,7 +155,7 @@ impl UnindexedAccount {
     }
 
     fn posting(&mut self, place: Place) -> Result<Option<Posting>, NotSummed> {
-        if self.parsed_bytes >= PARSED_BYTES_MAX {
+        if self.parsed_bytes >= self.limits.parsed_bytes {
             return Err(NotSummed::TooMuch);
         }
         let text = self.store.transaction(place)?;

@@ -13,6 +13,7 @@ use super::*;
 mod accounts;
 mod assets;
 mod catalog;
+mod costs;
 mod mistakes;
 mod openapi;
 mod records;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::Uri, response::Response};
-use cairn_accounts::{AccountsAt, Listed, MovementRange, NotSummed};
+use cairn_accounts::{AccountsAt, Listed, MovementRange, NotSummed, SumLimits};
 use cairn_api_types::{
     AssetOrigin,
     accounts::{
@@ -118,21 +118,31 @@ async fn get_balances(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, 
     Ok(request.page_response(Listed { items, next }))
 }
 
-/// Reads a page from the index, or from the key's unspent outputs if the index is behind. The two have their rows in
-/// different orders, so a list goes on as it began.
+/// Reads a page from the index, or from the key's unspent outputs if the index is behind or not needed. The two have
+/// their rows in different orders, so a list goes on as it began.
 async fn read_balances(
     api: &Arc<Api>,
     request: &mut AccountRequest,
     owner: PublicKey,
     asset: Option<TransactionId>,
 ) -> Result<Listed<Balance>, ApiError> {
+    let limit = request.limit;
     if request.is_unindexed {
-        let page = sum_outputs(api, request, owner, asset).await?;
+        let page = sum_outputs(api, request, owner, asset, limit, SumLimits::LARGE).await?;
         let advice = "this page needs too many outputs: read the list again without `cursor`";
         return page.ok_or_else(|| ApiError::TooMuch(advice.to_owned()));
     }
+    let is_same_as_indexed = |page: &Listed<Balance>| page.items.len() <= 1 && page.next.is_none();
+    // One read keeps the index at work for a minute. Unlike a sum it needs no block, so it also answers if a block
+    // is only in a backup, or cannot be read.
+    if request.is_of_the_present()
+        && api.query.dropped_to() == Height(0)
+        && let Ok(Some(page)) = sum_outputs(api, request, owner, asset, 1, SumLimits::SMALL).await
+        && is_same_as_indexed(&page)
+    {
+        return Ok(page);
+    }
     let from = request.from.unwrap_or(0);
-    let limit = request.limit;
     let indexed = api.read_accounts(request.cutoff.as_of, move |accounts| match asset {
         Some(asset) => Ok(Listed { items: vec![accounts.balance_row(&owner, asset)?], next: None }),
         None => accounts.balances(&owner, from, limit),
@@ -143,8 +153,7 @@ async fn read_balances(
     };
     // All signers of a certified read must compute the same bytes, also those whose index is current.
     let is_certified = pinned_height().is_some();
-    let is_same_as_indexed = |page: &Listed<Balance>| page.items.len() <= 1 && page.next.is_none();
-    let page = sum_outputs(api, request, owner, asset).await?;
+    let page = sum_outputs(api, request, owner, asset, limit, SumLimits::LARGE).await?;
     request.is_unindexed = true;
     page.filter(|page| !is_certified || is_same_as_indexed(page)).ok_or(behind)
 }
@@ -155,18 +164,19 @@ async fn sum_outputs(
     request: &AccountRequest,
     owner: PublicKey,
     asset: Option<TransactionId>,
+    most: usize,
+    limits: SumLimits,
 ) -> Result<Option<Listed<Balance>>, ApiError> {
     api.require_history()?;
     let account =
-        api.accounts.unindexed(owner, request.cutoff.as_of).ok_or(ApiError::NoAccounts)?;
+        api.accounts.unindexed(owner, request.cutoff.as_of, limits).ok_or(ApiError::NoAccounts)?;
     let from = request.from.unwrap_or(0);
-    let limit = request.limit;
     api.read_blocking(move |_| {
         let page = match asset {
             Some(asset) => {
                 account.balance_row(asset).map(|row| Listed { items: vec![row], next: None })
             }
-            None => account.balances(from, limit),
+            None => account.balances(from, most),
         };
         match page {
             Ok(page) => Ok(Some(page)),

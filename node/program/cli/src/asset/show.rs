@@ -256,7 +256,10 @@ fn described(asset: &Json, (warnings, register): (Fields, Fields)) -> String {
     let has_holders = kind(asset) == "asset" && rows.len() > 1;
     let holders = if has_holders { format!("\n{}", table(&rows)) } else { String::new() };
     let more = if is_cut(asset) {
-        format!("These are its newest outputs. All owners: cairn asset holders {}\n", text(&asset["id"]))
+        format!(
+            "These are its newest outputs. All owners: cairn asset holders {}\n",
+            text(&asset["id"])
+        )
     } else {
         String::new()
     };

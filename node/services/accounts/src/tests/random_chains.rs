@@ -204,7 +204,7 @@ impl Model {
     }
 
     fn compare_unindexed(&self, then: &AccountsAt, accounts: &Accounts, owner: PublicKey) {
-        let unindexed = || accounts.unindexed(owner, then.height).unwrap();
+        let unindexed = || accounts.unindexed(owner, then.height, SumLimits::LARGE).unwrap();
         for asset in self.assets() {
             assert_eq!(
                 unindexed().balance_row(asset).unwrap(),

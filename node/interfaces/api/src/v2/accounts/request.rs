@@ -79,6 +79,11 @@ impl AccountRequest {
         Ok(Self { parameters, cutoff, from, is_unindexed, limit, period, scope })
     }
 
+    /// Whether it asks for the first page at the latest height.
+    pub(super) fn is_of_the_present(&self) -> bool {
+        self.from.is_none() && !self.parameters.has("as_of") && !self.parameters.has("until")
+    }
+
     /// Returns the parameter `asset_id`. It fails if there is no such asset.
     pub(super) async fn check_asset(&self, api: &Api) -> Result<Option<TransactionId>, ApiError> {
         let Some(id) = self.parameters.transaction_id("asset_id")? else { return Ok(None) };
@@ -94,7 +99,7 @@ impl AccountRequest {
         };
         let height = api.latest_height();
         api.read_blocking(move |query| {
-            if query.class(&name, None, height)?.is_none() {
+            if query.class_version_at(&name, height)? == 0 {
                 return Err(unknown_class(&name));
             }
             Ok(Some(name))
