@@ -7,7 +7,7 @@ use crate::{
     api_keys::{ApiKeys, split_key},
     client::{Observer, Shared},
     credentials::{Credentials, TokenSource},
-    http::tls::{self, Authorities},
+    http::{connection, tls::{self, Authorities}},
 };
 
 /// The settings of a [`Client`]; [`Client::builder`] makes them.
@@ -185,12 +185,8 @@ impl Builder {
         urls.retain(|url| seen.insert(url.to_ascii_lowercase()));
         let credentials = Arc::new(Credentials::new(keys, source));
         credentials.check(&urls)?;
-        let config = cairn_base::http::settings(tls::config(&authorities)?)
-            .timeout_connect(Some(self.connect_timeout))
-            .max_idle_connections(self.idle_connections)
-            .max_idle_connections_per_host(self.idle_connections)
-            .build();
-        let agent = config.into();
+        let tls = tls::config(&authorities)?;
+        let agent = connection::agent(tls, self.connect_timeout, self.idle_connections);
         let (parent, state) = Default::default();
         let shared =
             Shared { agent, urls, credentials, observer, limits, certified, parent, state };

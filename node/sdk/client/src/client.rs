@@ -55,8 +55,6 @@ pub(crate) struct State {
     current: AtomicUsize,
     /// The index of the URL that was last too slow with a second opinion.
     pub(crate) slow: Mutex<Option<usize>>,
-    /// The index of the URL that has answered last, and the time since.
-    pub(crate) last_answer: Mutex<Option<(usize, cairn_base::clock::Stopwatch)>>,
     pub(crate) seen_height: AtomicU64,
     pub(crate) last_recovery: Mutex<LastRecovery>,
     pub(crate) recoveries_noticed: AtomicU64,

@@ -1,6 +1,7 @@
 //! Requests to any route, for what the typed calls lack. They fail over as all calls do, and add no
 //! `min_height`.
 
+pub(crate) mod connection;
 mod frozen;
 mod response;
 mod root;
@@ -175,21 +176,9 @@ impl Client {
         request: &Request<'_>,
         authorization: Option<&str>,
     ) -> Result<Response, ureq::Error> {
-        let answer = if request.body.is_some() || self.may_be_frozen(at) {
-            let client = self.clone();
-            let path = request.path.to_owned();
-            let body = request.body.map(|(kind, bytes)| (kind, bytes.to_vec()));
-            let authorization = authorization.map(str::to_owned);
-            self.unless_frozen(at, move || {
-                let body = body.as_ref().map(|(kind, bytes)| (*kind, bytes.as_slice()));
-                client.transmit(at, &Request { path: &path, body }, authorization.as_deref())
-            })
-        } else {
-            self.transmit(at, request, authorization)
-        };
+        let answer = self.unless_frozen(at, || self.transmit(at, request, authorization));
         self.note_access(at, answer.as_ref().is_ok_and(Response::is_denied));
         let answer = answer?;
-        self.note_answer(at);
         self.note_recovery(&answer);
         Ok(answer)
     }

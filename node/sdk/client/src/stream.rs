@@ -261,7 +261,7 @@ impl Stream {
         // A client that accepts only events gets no reason for a failure.
         let request = request.header(header::ACCEPT, "text/event-stream, application/problem+json");
         let request = request.config().timeout_per_read(Some(READ_TIMEOUT)).build();
-        let response = self.client.unless_frozen(self.at, move || request.call());
+        let response = self.client.unless_frozen(self.at, || request.call());
         let response = response.map_err(|error| self.broken(error))?;
         if !response.status().is_success() {
             let answer = Response::read((self.at, self.url()), response);

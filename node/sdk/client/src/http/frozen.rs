@@ -1,64 +1,55 @@
 //! Tells a frozen validator from a slow request. Both take the connection and stay silent, but a validator with a slow
 //! request still answers for its status.
 
-use std::{
-    sync::{
-        PoisonError,
-        mpsc::{RecvTimeoutError, channel},
-    },
-    thread,
-    time::Duration,
-};
-
-use cairn_base::clock::Stopwatch;
-use ureq::Timeout;
+use std::{cell::RefCell, time::Duration};
 
 use super::authorized;
 use crate::{Client, reads::STATUS};
 
-/// For so long after an answer, the reads at that validator are not watched. That saves a busy client their threads.
-const TRUSTED_FOR: Duration = Duration::from_secs(1);
+thread_local! {
+    /// The request that this thread makes. `ureq` passes nothing from a request to its connection.
+    static WATCHED: RefCell<Option<Watched>> = const { RefCell::new(None) };
+}
+
+/// A request at the URL with the index `at`.
+struct Watched {
+    client: Client,
+    at: usize,
+}
+
+/// Restores [`WATCHED`] when it is dropped.
+struct Restore(Option<Watched>);
+
+/// After so long a silence, a connection calls [`is_frozen`]. `None` if its request has no other validator.
+pub(super) fn silence_max() -> Option<Duration> {
+    WATCHED.with_borrow(|watched| Some(watched.as_ref()?.client.0.limits.hedge_after))
+}
+
+/// Whether the validator of this thread's request does not answer for its status, and another one is current.
+pub(super) fn is_frozen() -> bool {
+    // The probes are not watched themselves.
+    let paused = Restore(WATCHED.take());
+    let Some(Watched { client, at }) = &paused.0 else { return false };
+    let all = client.0.parent.as_ref().unwrap_or(client);
+    let mut others = (0..all.urls().len()).filter(|it| all.urls()[*it] != client.urls()[*at]);
+    let serves = |other| all.probe(other, "?current=true").is_ok_and(|status| status == 200);
+    matches!(client.probe(*at, ""), Err(ureq::Error::Timeout(_))) && others.any(serves)
+}
+
+impl Drop for Restore {
+    fn drop(&mut self) {
+        WATCHED.set(self.0.take());
+    }
+}
 
 impl Client {
-    /// Whether a `GET` at this URL needs [`Self::unless_frozen`]. A `POST` always does, because its timeout is long.
-    pub(super) fn may_be_frozen(&self, at: usize) -> bool {
-        let last = *self.0.state.last_answer.lock().unwrap_or_else(PoisonError::into_inner);
-        last.is_none_or(|(from, age)| from != at || age.elapsed() >= TRUSTED_FOR)
-    }
-
-    pub(super) fn note_answer(&self, at: usize) {
-        let last = &self.0.state.last_answer;
-        *last.lock().unwrap_or_else(PoisonError::into_inner) = Some((at, Stopwatch::start()));
-    }
-
-    /// The result of a request, or an early timeout if its validator is frozen and another one is current. The request then
-    /// goes on until its own timeout, and may have an effect.
-    pub(crate) fn unless_frozen<T: Send + 'static>(
-        &self,
-        at: usize,
-        request: impl FnOnce() -> Result<T, ureq::Error> + Send + 'static,
-    ) -> Result<T, ureq::Error> {
-        let all = self.0.parent.as_ref().unwrap_or(self);
-        if all.urls().len() == 1 {
-            return request();
-        }
-        let (sender, receiver) = channel();
-        thread::Builder::new().spawn(move || drop(sender.send(request())))?;
-        let others = (0..all.urls().len()).filter(|it| all.urls()[*it] != self.urls()[at]);
-        let serves = |other| all.probe(other, "?current=true").is_ok_and(|status| status == 200);
-        let timeout = || ureq::Error::Timeout(Timeout::RecvResponse);
-        loop {
-            match receiver.recv_timeout(self.0.limits.hedge_after) {
-                Ok(result) => return result,
-                Err(RecvTimeoutError::Disconnected) => return Err(timeout()),
-                Err(RecvTimeoutError::Timeout) => {}
-            }
-            if matches!(self.probe(at, ""), Err(ureq::Error::Timeout(_)))
-                && others.clone().any(serves)
-            {
-                return receiver.try_recv().unwrap_or_else(|_| Err(timeout()));
-            }
-        }
+    /// The result of a request, or an early timeout if its validator is frozen and another one is current. The request may
+    /// have an effect all the same.
+    pub(crate) fn unless_frozen<T>(&self, at: usize, request: impl FnOnce() -> T) -> T {
+        let has_others = self.0.parent.as_ref().unwrap_or(self).urls().len() > 1;
+        let watched = has_others.then(|| Watched { client: self.clone(), at });
+        let _restore = Restore(WATCHED.replace(watched));
+        request()
     }
 
     /// The HTTP status with which a validator answers for its own status.
@@ -74,11 +65,12 @@ impl Client {
 
 #[cfg(test)]
 mod tests {
-    use std::{io::Write, net::TcpListener};
+    use std::{io::Write, net::TcpListener, thread};
 
     use cairn_testing::stub::Stub;
 
     use super::*;
+    use crate::http::{BodyKind, Request};
 
     fn client(first: &TcpListener, second: &Stub) -> Client {
         let first = format!("http://{}", first.local_addr().unwrap());
@@ -93,6 +85,19 @@ mod tests {
         let serving = Stub::start(vec![(200, "{}"), (200, "1")]);
         assert_eq!(client(&frozen, &serving).get("/x").unwrap().body, b"1");
         assert_eq!(serving.asked(), ["GET /api/v2/status?current=true", "GET /x"]);
+    }
+
+    #[test]
+    fn a_frozen_validator_is_left_also_while_a_body_is_sent() {
+        let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
+        let serving = Stub::start(vec![(200, "{}"); 9]);
+        // No socket has a buffer of this size.
+        let body = vec![b' '; 64 << 20];
+        let request = Request { path: "/x", body: Some((BodyKind::Json, &body)) };
+        let mut is_lost = false;
+        assert!(client(&frozen, &serving).ask(0, &request, &mut is_lost).is_none());
+        assert!(is_lost);
+        assert_eq!(serving.asked()[0], "GET /api/v2/status?current=true");
     }
 
     #[test]
