@@ -8,13 +8,14 @@ use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{PublicKey, ReaderKeys, SigningKey, keys::MasterSecret};
 use cairn_keys::member::MemberKey;
 use parking_lot::Mutex;
+use tokio::task::block_in_place;
 
 use self::cache::Cache;
 
 const NAME_BYTES_MAX: usize = 128;
 
-/// A key and its name take less than 1 KiB.
-const DERIVED_KEYS_MAX: usize = 32_768;
+/// The size of each cache of accounts. A derived key takes about 450 bytes, a kept name 130, and a known key 80.
+pub(crate) const ACCOUNTS_REMEMBERED: usize = 100_000;
 
 /// So many letters and digits in a row may be a key or an id, also one that was cut or put into lower case.
 const KEY_LIKE_FROM: usize = 40;
@@ -69,7 +70,7 @@ impl Accounts {
             secret,
             existing: BTreeMap::new(),
             readers: BTreeMap::new(),
-            derived: Cache::new(DERIVED_KEYS_MAX),
+            derived: Cache::new(ACCOUNTS_REMEMBERED),
         };
         for (name, path) in key_files {
             let file = MemberKey::read(&path)?;
@@ -116,12 +117,8 @@ impl Accounts {
         let Some(key) = self.existing.get(name) else {
             return Ok(self.derived_key(name));
         };
-        // The other first requests wait, because a signer can be checked only a few times a minute.
-        let mut opened = key.opened.lock();
-        if let Some(opened) = &*opened {
-            return Ok(Arc::clone(opened));
-        }
-        Ok(Arc::clone(opened.insert(key.file.clone().for_owner()?.into())))
+        let opened = key.opened.try_lock().and_then(|opened| (*opened).clone());
+        opened.map_or_else(|| block_in_place(|| key.open()), Ok)
     }
 
     /// The derived key, and then those of the account's file.
@@ -137,6 +134,17 @@ impl Accounts {
             self.derived.insert(name.to_owned(), Arc::clone(&key));
             key
         })
+    }
+}
+
+impl ExistingKey {
+    /// The other first requests wait, because a signer can be checked only a few times a minute.
+    fn open(&self) -> Result<Arc<SigningKey>, Failure> {
+        let mut opened = self.opened.lock();
+        if let Some(opened) = &*opened {
+            return Ok(Arc::clone(opened));
+        }
+        Ok(Arc::clone(opened.insert(self.file.clone().for_owner()?.into())))
     }
 }
 

@@ -1,13 +1,15 @@
 //! Finds the asset that a field names, and its decimal places. A usual payment needs no request for either.
 
-use std::{collections::HashMap, hash::Hash, time::Duration};
+use std::{borrow::Borrow, collections::HashMap, hash::Hash, sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_client::{AssetName, Client, Decimals, Error, ErrorCode, TermsError, TransactionId};
 use parking_lot::Mutex;
+use tokio::task::block_in_place;
 
 use crate::{
     call::Call,
+    lookup::SharedLookup,
     rejection::{NOT_POSSIBLE, Rejection},
     schema::Fields,
 };
@@ -26,7 +28,11 @@ pub(crate) struct KnownAssets {
     scales: Remembered<TransactionId, Decimals>,
     /// Each with whether it can never become ambiguous.
     names: Remembered<String, (TransactionId, bool)>,
+    /// By the text of the field, so that different assets are read at the same time.
+    lookups: Mutex<HashMap<String, Arc<AssetLookup>>>,
 }
+
+type AssetLookup = SharedLookup<(), Result<(), Rejection>>;
 
 #[derive(Debug)]
 struct Remembered<K, V>(Mutex<HashMap<K, (V, Asked)>>);
@@ -40,13 +46,29 @@ struct Asked {
 }
 
 impl Call<'_> {
+    /// Reads what [`Self::asset`] needs for the body, together with other calls. Fails only if the ledger does not answer,
+    /// and leaves any other fault to the plan.
+    pub(crate) async fn remember_asset(&self) -> Result<(), Rejection> {
+        let Some(lookup) = self.needed_lookup() else { return Ok(()) };
+        let read = move || {
+            // The answer must be younger than the requests of the other calls too.
+            let latest = Call { began: Stopwatch::start(), ..self.clone() };
+            latest.asset(&latest.body).map(drop)
+        };
+        let threads = &self.service.threads;
+        match lookup.join(&[], move |_| threads.run(read)).await {
+            Err(rejection) if rejection.is_transient() => Err(rejection),
+            _ => Ok(()),
+        }
+    }
+
     pub(crate) fn scale(&self, asset: &TransactionId) -> Result<Decimals, Rejection> {
         let scales = &self.service.known_assets.scales;
         if let Some((scale, _)) = scales.get(asset, self.client) {
             return Ok(scale);
         }
         let asked = Asked::now(self.client);
-        let scale = self.ledger.home(asset)?.decimals(asset)?;
+        let scale = block_in_place(|| self.ledger.home(asset)?.decimals(asset))?;
         scales.insert(*asset, scale, asked);
         Ok(scale)
     }
@@ -92,24 +114,49 @@ impl Call<'_> {
         checked.map(|()| id).map_err(|error| of_name(error, &fields.path(field)))
     }
 
+    /// `None` if the field `asset` is invalid, is remembered, or cannot be.
+    fn needed_lookup(&self) -> Option<Arc<AssetLookup>> {
+        let known = &self.service.known_assets;
+        let text = self.body.text("asset").filter(|it| it.len() <= REMEMBERED_NAME_BYTES_MAX)?;
+        let id = match text.parse::<AssetName>().ok()? {
+            AssetName::Id(id) => Some(id),
+            name => self.remembered_id(&name.to_string()),
+        };
+        let is_known = id.is_some_and(|id| known.scales.get(&id, self.client).is_some());
+        (!is_known).then(|| known.lookup(text))
+    }
+
+    /// A lookup that is younger than the request has seen every earlier write, so a list needs only one.
+    fn remembered_id(&self, name: &str) -> Option<TransactionId> {
+        let ((id, is_lasting), asked) = self.service.known_assets.names.get(name, self.client)?;
+        (is_lasting || !self.began.until(&asked).is_zero()).then_some(id)
+    }
+
     fn resolve(&self, name: &AssetName) -> cairn_client::Result<TransactionId> {
         if let AssetName::Id(id) = name {
             return self.ledger.id_at_home(id);
         }
         let names = &self.service.known_assets.names;
         let text = name.to_string();
-        // A lookup that is younger than the request has seen every earlier write, so a list needs only one.
-        if let Some(((id, is_lasting), asked)) = names.get(&text, self.client)
-            && (is_lasting || !self.began.until(&asked).is_zero())
-        {
+        if let Some(id) = self.remembered_id(&text) {
             return Ok(id);
         }
         let asked = Asked::now(self.client);
-        let resolved = self.client.resolve_now(name)?;
+        let resolved = block_in_place(|| self.client.resolve_now(name))?;
         if !resolved.can_move && text.len() <= REMEMBERED_NAME_BYTES_MAX {
             names.insert(text, (resolved.id, resolved.is_lasting), asked);
         }
         Ok(resolved.id)
+    }
+}
+
+impl KnownAssets {
+    fn lookup(&self, text: &str) -> Arc<AssetLookup> {
+        let mut lookups = self.lookups.lock();
+        if lookups.len() >= REMEMBERED_MAX {
+            lookups.clear();
+        }
+        Arc::clone(lookups.entry(text.to_owned()).or_default())
     }
 }
 
@@ -127,7 +174,10 @@ impl<K, V> Default for Remembered<K, V> {
 
 impl<K: Eq + Hash, V: Copy> Remembered<K, V> {
     /// A value, and when it was asked for.
-    fn get(&self, key: &K, client: &Client) -> Option<(V, Stopwatch)> {
+    fn get<Q: Eq + Hash + ?Sized>(&self, key: &Q, client: &Client) -> Option<(V, Stopwatch)>
+    where
+        K: Borrow<Q>,
+    {
         let (value, Asked { at, recoveries }) = *self.0.lock().get(key)?;
         let holds = at.elapsed() < REMEMBERED_FOR && recoveries == client.recoveries_noticed();
         holds.then_some((value, at))

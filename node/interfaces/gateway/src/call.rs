@@ -1,4 +1,4 @@
-//! One request, on a thread that may block: its checks, its log, and what its handler needs.
+//! One request, as a task: its checks, its log, and what its handler needs.
 
 pub(crate) mod log;
 
@@ -7,7 +7,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering::Relaxed},
 };
 
-use axum::http::header::IF_MATCH;
+use axum::http::{HeaderMap, header::IF_MATCH};
 use cairn_api::{
     guard::AdmittedRequest,
     pages::{ApiError, QueryParameters},
@@ -27,10 +27,10 @@ use percent_encoding::percent_decode_str;
 use crate::{
     LOG_TARGET,
     grants::{Grant, Mention, authorize},
+    handlers::{Answer, lists},
     keys::{IN_HEADER, idempotency_key},
     ledger::Ledger,
     rejection::{Rejection, SIGNER_FAILED},
-    reply::Reply,
     routes::{Handler, Route},
     schema::{Fields, Kind},
     service::Service,
@@ -70,18 +70,17 @@ pub(crate) struct Call<'a> {
 }
 
 /// Checks a request and runs its handler.
-pub(crate) fn run(
+pub(crate) async fn run(
     service: &Service,
     route: &'static Route,
     request: &AdmittedRequest,
     request_id: &str,
     end: &RequestEnd,
-) -> Result<Reply, Rejection> {
+) -> Answer {
     let texts = parameter_texts(route, request)?;
     let parameters = parameter_values(route, &texts);
     let body = if route.takes_events() { Value::Null } else { parse_body(route, request.body())? };
     let headers = &request.head.headers;
-    let tags = headers.get_all(IF_MATCH).iter();
     let recoveries = AtomicU64::new(service.ledger.first().recoveries_noticed());
     let mut call = Call {
         service,
@@ -90,7 +89,7 @@ pub(crate) fn run(
         request,
         body: Fields::of(&body),
         parameters: Fields::of(&parameters),
-        if_match: tags.map(|tag| tag.to_str().unwrap_or("")).collect(),
+        if_match: tags(headers),
         mentions: Vec::new(),
         idempotency_key: None,
         route,
@@ -110,36 +109,54 @@ pub(crate) fn run(
         call.idempotency_key = idempotency_key(headers)?;
         call.require_key(IN_HEADER)?;
     }
-    let handle_once = || {
-        service.ledger.check()?;
-        if let Some(too_old) = route.is_write().then(|| service.ledger.too_old()).flatten() {
-            return match route.handler {
-                // It may repeat a write of an earlier version.
-                Handler::Write { answer, .. } => writes::unplanned(&call, too_old, answer),
-                _ => Err(too_old),
-            };
-        }
-        match route.handler {
-            Handler::Direct(answer) | Handler::ListOfWrites(answer) | Handler::Events(answer) => {
-                answer(&call)
-            }
-            Handler::Write { plan, answer } => writes::commit(&call, plan, answer),
-        }
-    };
-    // The first answer of the ledger may show that the remembered names and decimals are void.
-    let handle = || {
-        let result = handle_once();
-        let has_no_effect = !route.is_write()
-            || !route.takes_events() && result.as_ref().is_err_and(|it| !it.is_unknown());
-        if has_no_effect && call.notices_recovery() { handle_once() } else { result }
-    };
     if !route.is_write() || route.is_list() || route.takes_events() {
-        return handle();
+        return handle(&call).await;
     }
     log::begun(&call);
-    let result = handle();
+    let result = handle(&call).await;
     log::ended(&call, result.as_ref());
     result
+}
+
+/// The first answer of the ledger may show that the remembered names and decimals are void. The handler then runs again.
+async fn handle(call: &Call<'_>) -> Answer {
+    let result = handle_once(call).await;
+    let has_no_effect = !call.route.is_write()
+        || !call.route.takes_events() && result.as_ref().is_err_and(|it| !it.is_unknown());
+    if has_no_effect && call.notices_recovery() { handle_once(call).await } else { result }
+}
+
+async fn handle_once(call: &Call<'_>) -> Answer {
+    let threads = &call.service.threads;
+    if !call.ledger.is_known_to_serve(call.route.is_write())
+        && let Some(answer) = threads.run(|| unserved(call)).await
+    {
+        return answer;
+    }
+    match call.route.handler {
+        Handler::Direct(answer) | Handler::Offer(answer) | Handler::Events(answer) => {
+            threads.run(|| answer(call)).await
+        }
+        Handler::ListOfWrites => lists::write(call).await,
+        Handler::Write { plan, answer } => writes::commit(call, plan, answer).await,
+    }
+}
+
+/// The answer if the gateway has only a part of the ledger, or the ledger is too old for a write.
+fn unserved(call: &Call<'_>) -> Option<Answer> {
+    if let Err(rejection) = call.ledger.check() {
+        return Some(Err(rejection));
+    }
+    let too_old = call.route.is_write().then(|| call.ledger.too_old())??;
+    Some(match call.route.handler {
+        // It may repeat a write of an earlier version.
+        Handler::Write { answer, .. } => writes::unplanned(call, too_old, answer),
+        _ => Err(too_old),
+    })
+}
+
+fn tags(headers: &HeaderMap) -> Vec<&str> {
+    headers.get_all(IF_MATCH).iter().map(|tag| tag.to_str().unwrap_or("")).collect()
 }
 
 /// The parameters by name, sorted.

@@ -1,9 +1,12 @@
 //! Keeps the names of accounts on the ledger, and finds the name of an address. It remembers which names are kept, so
 //! that a write between known names needs no request.
+//!
+//! A write blocks here only in its turn, so the directory takes none of the calls' threads.
 
 use std::{
     collections::HashMap,
     fmt,
+    future::ready,
     sync::{Arc, mpsc},
     thread,
     time::Duration,
@@ -11,21 +14,21 @@ use std::{
 
 use cairn_base::clock::Stopwatch;
 use cairn_client::{
-    Client, Error, ErrorCode, PublicKey, Sent, TransactionId,
-    directory::{self, NameList, Slot},
+    Client, Error, ErrorCode, PaymentError, PublicKey, Sent, TransactionId,
+    directory::{self, KnownEntries, NameList, Slot},
 };
 use parking_lot::Mutex;
+use tokio::task::block_in_place;
 
 use crate::{
     LOG_TARGET,
-    accounts::cache::Cache,
+    accounts::{ACCOUNTS_REMEMBERED, cache::Cache},
     call::Call,
     config::DirectorySettings,
+    lookup::SharedLookup,
     rejection::{LEDGER_UNAVAILABLE, NOT_POSSIBLE, Rejection},
+    threads::block_on,
 };
-
-/// A remembered name takes less than 300 bytes.
-const REMEMBERED_MAX: usize = 100_000;
 
 /// A replica asks so often whether a name was erased. An erasure is answered after this time, when all replicas know it.
 const ERASURES_CHECKED_EVERY: Duration = Duration::from_secs(5);
@@ -40,11 +43,27 @@ pub(crate) struct Directory {
     keeps_names: bool,
     entries: Arc<directory::Directory>,
     memory: Mutex<CheckedMemory>,
+    slots: SharedLookup<PublicKey, Result<Slots, NotKept>>,
+    /// The turn to ask whether a name was erased.
+    checking: tokio::sync::Mutex<()>,
+    /// The turn to read or declare the class.
+    declaring: tokio::sync::Mutex<()>,
+}
+
+type Slots = Arc<HashMap<PublicKey, Slot>>;
+
+/// An error of the library, in a form that several calls can have.
+#[derive(Clone)]
+struct NotKept {
+    rejection: Rejection,
+    /// Its text, if it says nothing about the names.
+    outage: Option<String>,
 }
 
 /// What was read from the ledger since the last erasure of a name.
 struct Memory {
     names: Cache<PublicKey, Arc<str>>,
+    entries: KnownEntries,
     /// The class of new entries, once it is read.
     class: Mutex<Option<Class>>,
     age: Stopwatch,
@@ -77,24 +96,30 @@ impl Directory {
             checked: None,
             awaited: None,
         };
-        Self { keeps_names: settings.keeps_names, entries, memory: Mutex::new(memory) }
+        Self {
+            keeps_names: settings.keeps_names,
+            entries,
+            memory: Mutex::new(memory),
+            slots: SharedLookup::default(),
+            checking: tokio::sync::Mutex::new(()),
+            declaring: tokio::sync::Mutex::new(()),
+        }
     }
 
     /// Commits those of these names which the ledger lacks. A write waits for that, so no shares go to a name that is lost,
     /// and no sum lacks an account.
-    pub(crate) fn keep(&self, call: &Call<'_>, names: &[&str]) -> Result<(), Rejection> {
+    pub(crate) async fn keep(&self, call: &Call<'_>, names: &[&str]) -> Result<(), Rejection> {
         if !self.keeps_names {
             return Ok(());
         }
         let why = "nothing was sent, because the name of a new account was not kept";
-        match self.commit_missing(call, names) {
+        match self.commit_missing(call, names).await {
             Ok(_) => Ok(()),
             // The outcome of an entry says nothing about that of the write.
-            Err(error) if error.is_transient() || matches!(error, Error::OutcomeUnknown { .. }) => {
+            Err(NotKept { outage: Some(error), .. }) => {
                 Err(Rejection::own(LEDGER_UNAVAILABLE, format!("{why}: {error}")))
             }
-            Err(error) => {
-                let mut rejection = Rejection::from(error);
+            Err(NotKept { mut rejection, .. }) => {
                 rejection.0.detail = format!(
                     "{why}: {}. With `keep_names = false`, the gateway writes without keeping names",
                     rejection.0.detail
@@ -130,7 +155,7 @@ impl Directory {
     pub(crate) fn enter(&self, call: &Call<'_>, names: &[&str]) -> Result<Vec<Sent>, Rejection> {
         self.check_setting()?;
         call.request.add_debt(names.len().saturating_sub(1));
-        Ok(self.commit_missing(call, names)?)
+        block_on(self.commit_missing(call, names)).map_err(|failure| failure.rejection)
     }
 
     /// Up to `limit` names that pass a test, from the parameter `cursor` on.
@@ -146,12 +171,15 @@ impl Directory {
         let from = call.parameters.text("cursor").map(str::parse).transpose();
         let from = from.map_err(|()| invalid())?;
         let key_of = |name: &str| call.service.accounts.public_key(name);
-        self.entries.list(call.client, from, limit, is_wanted, &key_of)?.ok_or_else(invalid)
+        let memory = self.memory(call.client);
+        self.entries
+            .list(call.client, &memory.entries, from, limit, is_wanted, &key_of)?
+            .ok_or_else(invalid)
     }
 
     /// Erases the name of an account, also without the setting. Returns its last erasure.
     pub(crate) fn erase(&self, call: &Call<'_>, key: PublicKey) -> Result<Option<Sent>, Rejection> {
-        let erasure = self.entries.erase(call.client, key)?;
+        let erasure = self.entries.erase(call.client, key, call.end)?;
         if erasure.is_some() {
             thread::sleep(ERASURES_CHECKED_EVERY);
         }
@@ -163,20 +191,25 @@ impl Directory {
         self.keeps_names.then_some(()).ok_or_else(|| Rejection::own(NOT_POSSIBLE, why))
     }
 
-    fn commit_missing(&self, call: &Call<'_>, names: &[&str]) -> cairn_client::Result<Vec<Sent>> {
-        let memory = self.memory(call.client);
-        let keyed = names.iter().map(|name| (*name, call.service.accounts.public_key(name)));
-        let mut unknown = Vec::from_iter(keyed.filter(|(_, key)| memory.names.get(key).is_none()));
+    async fn commit_missing(&self, call: &Call<'_>, names: &[&str]) -> Result<Vec<Sent>, NotKept> {
+        let client = call.client;
+        let memory = self.memory_for_task(client).await;
+        let mut unknown = HashMap::new();
+        for name in names {
+            let key = call.service.accounts.public_key(name);
+            if memory.names.get(&key).is_none() {
+                unknown.insert(key, *name);
+            }
+        }
         if unknown.is_empty() {
             return Ok(Vec::new());
         }
-        unknown.sort_unstable();
-        unknown.dedup();
-        call.client.chain_for_terms()?;
-        let keys = Vec::from_iter(unknown.iter().map(|(_, key)| *key));
-        let slots = self.entries.slots(call.client, &keys)?;
+        let keys = Vec::from_iter(unknown.keys().copied());
+        let read = move |keys| ready(block_in_place(|| self.read_slots(client, keys)));
+        let slots = self.slots.join(&keys, read).await?;
         let mut missing = Vec::new();
-        for ((name, key), slot) in unknown.into_iter().zip(slots) {
+        for (key, name) in unknown {
+            let slot = slots[&key];
             match slot.entry {
                 Some(_) => memory.names.insert(key, name.into()),
                 None => missing.push((name, slot)),
@@ -185,29 +218,39 @@ impl Directory {
         if missing.is_empty() {
             return Ok(Vec::new());
         }
-        match self.commit(call, &memory, &missing) {
-            // The members may have closed the class.
-            Err(Error::Rejected(_)) => {
-                *memory.class.lock() = None;
-                self.commit(call, &memory, &missing)
-            }
-            outcome => outcome,
+        missing.sort_unstable_by_key(|(name, _)| *name);
+        let mut outcome = self.commit(call, &memory, &missing).await;
+        // The members may have closed the class.
+        if matches!(outcome, Err(Error::Rejected(_))) {
+            *memory.class.lock() = None;
+            outcome = self.commit(call, &memory, &missing).await;
         }
+        Ok(outcome?)
     }
 
-    fn commit(
+    fn read_slots(&self, client: &Client, mut keys: Vec<PublicKey>) -> Result<Slots, NotKept> {
+        keys.sort_unstable();
+        keys.dedup();
+        client.chain_for_terms()?;
+        let slots = self.entries.slots(client, &keys)?;
+        Ok(Arc::new(keys.into_iter().zip(slots).collect()))
+    }
+
+    /// The entries of all waiting calls share a round of the client.
+    async fn commit(
         &self,
         call: &Call<'_>,
         memory: &Memory,
         missing: &[(&str, Slot)],
     ) -> cairn_client::Result<Vec<Sent>> {
-        let Class(class) = self.class(call.client, memory)?;
-        let request = |(name, slot): &(&str, Slot)| {
+        let Class(class) = self.class(call, memory).await?;
+        let mut requests = Vec::new();
+        for (name, slot) in missing {
             let mut request = self.entries.entry(name, slot, class.as_deref());
             request.end = Some(call.end.clone());
-            request
-        };
-        let outcomes = call.ledger.write_each(missing.iter().map(request).collect());
+            requests.push(request);
+        }
+        let outcomes = call.submit_each(requests).await;
         let mut sent = Vec::new();
         for ((name, slot), outcome) in missing.iter().zip(outcomes) {
             sent.extend(outcome?);
@@ -243,23 +286,39 @@ impl Directory {
         Ok(names)
     }
 
-    /// Calls do not wait for each other, because the ledger takes one of their equal declarations.
-    fn class(&self, client: &Client, memory: &Memory) -> cairn_client::Result<Class> {
-        if let Some(class) = memory.class.lock().clone() {
+    async fn class(&self, call: &Call<'_>, memory: &Memory) -> cairn_client::Result<Class> {
+        let _turn = self.declaring.lock().await;
+        let known = memory.class.lock().clone();
+        if let Some(class) = known {
             return Ok(class);
         }
-        let class = Class(self.entries.class(client)?);
-        Ok(memory.class.lock().insert(class).clone())
+        if call.end.has_come() {
+            return Err(PaymentError::RequestEnded.into());
+        }
+        let class = Class(block_in_place(|| self.entries.class(call.client, call.end))?);
+        *memory.class.lock() = Some(class.clone());
+        Ok(class)
+    }
+
+    /// [`Self::memory`], for which only one call blocks.
+    async fn memory_for_task(&self, client: &Client) -> Arc<Memory> {
+        if let Some(memory) = self.recent_memory(client) {
+            return memory;
+        }
+        let _turn = self.checking.lock().await;
+        self.recent_memory(client).unwrap_or_else(|| block_in_place(|| self.memory(client)))
+    }
+
+    fn recent_memory(&self, client: &Client) -> Option<Arc<Memory>> {
+        let mut last = self.memory.try_lock()?;
+        (!last.is_due(Duration::ZERO)).then(|| last.since_last_recovery(client))
     }
 
     /// The memory, which has no name whose erasure was answered before this call, unless the first shard does not answer.
     fn memory(&self, client: &Client) -> Arc<Memory> {
         let waited = Stopwatch::start();
         let mut last = self.memory.lock();
-        last.receive_mark(Duration::ZERO);
-        let is_recent =
-            |checked: Stopwatch| checked.elapsed() < ERASURES_CHECKED_EVERY + waited.elapsed();
-        if last.awaited.is_none() && !last.checked.is_some_and(is_recent) {
+        if last.is_due(waited.elapsed()) {
             let (reply, answer) = mpsc::channel();
             let (entries, client) = (Arc::clone(&self.entries), client.clone());
             thread::spawn(move || match entries.erasure_mark(&client) {
@@ -272,16 +331,27 @@ impl Directory {
             last.awaited = Some(answer);
             last.receive_mark(CHECK_WITHIN);
         }
-        let recoveries = client.recoveries_noticed();
-        if last.recoveries != recoveries {
-            last.recoveries = recoveries;
-            last.memory = Memory::empty();
-        }
-        Arc::clone(&last.memory)
+        last.since_last_recovery(client)
     }
 }
 
 impl CheckedMemory {
+    /// Whether the mark has to be asked for, by a call that has waited so long.
+    fn is_due(&mut self, waited: Duration) -> bool {
+        self.receive_mark(Duration::ZERO);
+        let is_recent = |checked: Stopwatch| checked.elapsed() < ERASURES_CHECKED_EVERY + waited;
+        self.awaited.is_none() && !self.checked.is_some_and(is_recent)
+    }
+
+    fn since_last_recovery(&mut self, client: &Client) -> Arc<Memory> {
+        let recoveries = client.recoveries_noticed();
+        if self.recoveries != recoveries {
+            self.recoveries = recoveries;
+            self.memory = Memory::empty();
+        }
+        Arc::clone(&self.memory)
+    }
+
     /// Forgets everything if the awaited mark is another one.
     fn receive_mark(&mut self, within: Duration) {
         let Some(awaited) = &self.awaited else { return };
@@ -299,10 +369,23 @@ impl CheckedMemory {
     }
 }
 
+impl From<Error> for NotKept {
+    fn from(error: Error) -> Self {
+        let is_outage = error.is_transient() || matches!(error, Error::OutcomeUnknown { .. });
+        let outage = is_outage.then(|| error.to_string());
+        Self { rejection: error.into(), outage }
+    }
+}
+
 impl Memory {
     fn empty() -> Arc<Self> {
-        let names = Cache::new(REMEMBERED_MAX);
-        Arc::new(Self { names, class: Mutex::new(None), age: Stopwatch::start() })
+        let names = Cache::new(ACCOUNTS_REMEMBERED);
+        Arc::new(Self {
+            names,
+            entries: KnownEntries::default(),
+            class: Mutex::new(None),
+            age: Stopwatch::start(),
+        })
     }
 }
 

@@ -120,7 +120,9 @@ impl Call<'_> {
         // Nothing proves that this is a repetition, so the reason why it has no plan decides.
         let status = match self.route.handler {
             Handler::Write { plan, .. } => plan(self).err().map(|rejection| rejection.0.status),
-            Handler::Direct(_) | Handler::ListOfWrites(_) | Handler::Events(_) => None,
+            Handler::Direct(_) | Handler::ListOfWrites | Handler::Offer(_) | Handler::Events(_) => {
+                None
+            }
         };
         match first {
             Ok(sent) if status == Some(410) || self.has_declared(&sent) => Some(Ok(sent)),

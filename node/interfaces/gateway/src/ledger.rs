@@ -14,10 +14,11 @@ use cairn_client::{
     writes::{WriteRequest, closing::after_closing},
 };
 use serde::de::DeserializeOwned;
+use tokio::sync::oneshot;
 
 pub(crate) use self::shard_check::NEEDS_LIST;
 use self::shard_check::ShardCheck;
-use crate::rejection::Rejection;
+use crate::{rejection::Rejection, threads::Threads};
 
 #[derive(Debug)]
 pub(crate) struct Ledger {
@@ -39,6 +40,18 @@ impl Ledger {
             is_down: (0..count).map(|_| AtomicBool::new(false)).collect(),
             shard_check: ShardCheck::default(),
         }
+    }
+
+    /// Whether [`Self::check`] would pass without a request, and for a write also [`Self::too_old`].
+    pub(crate) fn is_known_to_serve(&self, is_write: bool) -> bool {
+        let takes_writes =
+            |shard: &Client| shard.is_writable() && !self.is_down(shard).load(Relaxed);
+        (self.has_shards() || self.shard_check.has_passed())
+            && (!is_write || self.all().iter().any(takes_writes))
+    }
+
+    pub(crate) fn has_shards(&self) -> bool {
+        self.shards.is_some()
     }
 
     /// Fails if the gateway was given only a part of the ledger.
@@ -128,6 +141,20 @@ impl Ledger {
             }
             None => self.first.write_each(requests),
         }
+    }
+
+    /// The same for a task. Only the writes to shards need a thread, which places them and moves their shares.
+    pub(crate) async fn submit_each(
+        &self,
+        threads: &Threads,
+        requests: Vec<WriteRequest>,
+    ) -> Vec<Result<Vec<Sent>>> {
+        if self.has_shards() {
+            return threads.run(|| self.write_each(requests)).await;
+        }
+        let (done, outcomes) = oneshot::channel::<Vec<Result<Vec<Sent>>>>();
+        self.first.submit_each(requests, Box::new(move |all| drop(done.send(all))));
+        outcomes.await.expect("the client answers every call")
     }
 
     /// A page of an account's balances, each over all shards.

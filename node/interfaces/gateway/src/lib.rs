@@ -5,13 +5,16 @@
 //!
 //! | module | does |
 //! |---|---|
-//! | `service` | finds the route, refuses web pages (`browsers`), checks the credential, waits for memory and a thread, and ends the request |
+//! | `service` | finds the route, refuses web pages (`browsers`), checks the credential, waits for memory, and ends the request |
 //! | `call` | checks the request against its `schema` and the credential's `grants`, and logs a write |
 //! | `handlers` | answer a read, or plan the steps of a write with the keys of `accounts` and `recipients` |
 //! | `writes` | commits those steps under their idempotency key (`keys`), after the new names (`directory`) |
 //! | `reply`, `rejection` | write the response; `shippers` chooses its status for events |
 //!
 //! An element of a list is a call of its own route, so every route that plans a write can be in a list.
+//!
+//! A call is a task. It borrows one of the `threads` for each stretch that can block, and waits for the ledger's decision
+//! without one. A usual payment borrows none, because calls share the `lookup` of its asset and of its names.
 //!
 //! `routes` lists every route with its schemas, and `openapi` writes the document from that list. `ledger` hides the
 //! shards, and `assets` resolves the names of assets. `config` reads `gateway.toml`, and `process` opens the ports and
@@ -27,6 +30,7 @@ mod grants;
 mod handlers;
 mod keys;
 mod ledger;
+mod lookup;
 mod openapi;
 mod process;
 mod recipients;
@@ -36,13 +40,15 @@ mod routes;
 mod schema;
 mod service;
 mod shippers;
+mod threads;
 mod writes;
 
 pub use self::{
     accounts::Accounts,
     config::{CONFIG_FILE, Config, Overrides, SECRET_FILE, init, write_new},
     openapi::openapi,
-    process::{CALLS_MAX, Gateway},
+    process::Gateway,
+    threads::THREADS_MAX,
 };
 
 const LOG_TARGET: &str = "cairn_node::gateway";

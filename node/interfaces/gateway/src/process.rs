@@ -30,7 +30,7 @@ use cairn_telemetry::metrics::{Format, Metrics};
 use tokio::{
     net::{TcpListener, TcpSocket},
     runtime::Runtime,
-    sync::{Semaphore, watch},
+    sync::watch,
     time::timeout,
 };
 
@@ -44,10 +44,8 @@ use crate::{
     routes,
     service::{self, STOP_TIMEOUT, Service},
     shippers::Warnings,
+    threads::{THREADS_MAX, Threads},
 };
-
-/// The most requests in progress; others wait. Each has a thread, because the library blocks.
-pub const CALLS_MAX: usize = 512;
 
 const ADMIN_CONNECTIONS: usize = 64;
 const BACKLOG: u32 = 4096;
@@ -98,8 +96,8 @@ impl Gateway {
         } = config;
         cairn_heap::share_between_threads();
         let mut builder = tokio::runtime::Builder::new_multi_thread();
-        // The threads beyond the calls read files and decompress bodies.
-        builder.worker_threads(2).max_blocking_threads(CALLS_MAX + 16).enable_all();
+        // The threads beyond those of the calls read files, decompress bodies, and make the lookups of the directory.
+        builder.worker_threads(2).max_blocking_threads(THREADS_MAX + 16).enable_all();
         let runtime = builder.build().map_err(Failure::general)?;
         let entered = runtime.enter();
         let invalid = |why: String| Failure::new(ExitCode::Config, why);
@@ -138,7 +136,8 @@ impl Gateway {
             guard,
             warnings: Warnings::default(),
             metrics,
-            threads: Arc::new(Semaphore::new(CALLS_MAX)),
+            threads: Threads::new(THREADS_MAX),
+            calls: watch::channel(()).0,
             request_timeout,
             stop: stopped,
         });
@@ -193,7 +192,7 @@ impl Gateway {
             stop.send_replace(true);
             let drained = async {
                 let _ = server.await;
-                let _ = service.threads.acquire_many(CALLS_MAX as u32).await;
+                service.calls.closed().await;
             };
             let _ = timeout(STOP_TIMEOUT + LAST_RESPONSES, drained).await;
             Ok(())

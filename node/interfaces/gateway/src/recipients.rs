@@ -4,9 +4,10 @@
 use std::fmt;
 
 use cairn_client::PublicKey;
+use tokio::task::block_in_place;
 
 use crate::{
-    accounts::cache::Cache,
+    accounts::{ACCOUNTS_REMEMBERED, cache::Cache},
     call::Call,
     rejection::{RECIPIENT_UNKNOWN, Rejection},
     schema::Fields,
@@ -14,9 +15,6 @@ use crate::{
 
 /// The fields for an account and for another party.
 pub(crate) const TO: [&str; 2] = ["to", "to_address"];
-
-/// A remembered key takes less than 100 bytes.
-const REMEMBERED_MAX: usize = 32_768;
 
 /// The bare keys that the ledger has seen, so that a usual payment needs no request for that. Each has
 /// [`cairn_client::Client::recoveries_noticed`] of that time.
@@ -50,7 +48,7 @@ impl Call<'_> {
             if trusted.contains(&key) || known.get(&key) == Some(recoveries) {
                 continue;
             }
-            if !self.client.knows_key(&key)? {
+            if !block_in_place(|| self.client.knows_key(&key))? {
                 // With the key's address in it, the answer would invite paying a mistyped key after all.
                 let why = format!(
                     "the ledger has never seen the key {key}, so it may be mistyped, and nothing was sent: ask its \
@@ -66,7 +64,7 @@ impl Call<'_> {
 
 impl Default for KnownKeys {
     fn default() -> Self {
-        Self(Cache::new(REMEMBERED_MAX))
+        Self(Cache::new(ACCOUNTS_REMEMBERED))
     }
 }
 

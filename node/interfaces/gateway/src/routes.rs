@@ -35,8 +35,10 @@ pub(crate) enum Handler {
     Direct(fn(&Call<'_>) -> Answer),
     /// It can also be an element of a list.
     Write { plan: Planner, answer: Answerer },
-    /// It takes a list of writes. Each is authorized, logged and counted by its own route, so `action` has no effect.
-    ListOfWrites(fn(&Call<'_>) -> Answer),
+    /// It commits a list of writes. Each is authorized, logged and counted by its own route, so `action` has no effect.
+    ListOfWrites,
+    /// It takes such a list, and answers by itself.
+    Offer(fn(&Call<'_>) -> Answer),
     /// It reads the body itself, whatever its media type is.
     Events(fn(&Call<'_>) -> Answer),
 }
@@ -58,6 +60,9 @@ pub(crate) struct Route {
     pub(crate) action: Action,
     /// Whether it moves shares or issues more, and so needs an idempotency key.
     pub(crate) moves_shares: bool,
+    /// Whether it needs no thread. Its plan then has the field `asset`, and asks the ledger only through `assets` and
+    /// `recipients`. Its answer to a success asks nothing.
+    pub(crate) is_brief: bool,
     pub(crate) parameters: &'static [Field],
     pub(crate) body: Option<&'static Schema>,
     pub(crate) answer: Kind,
@@ -72,12 +77,14 @@ const POST: Route = Route {
     summary: "",
     action: Action::Read,
     moves_shares: false,
+    is_brief: false,
     parameters: &[],
     body: None,
     answer: Object(&WRITTEN),
     handler: Direct(crate::handlers::transactions::pass_through),
 };
 const PAYMENT: Route = Route { moves_shares: true, ..POST };
+const BRIEF_PAYMENT: Route = Route { is_brief: true, ..PAYMENT };
 const GET: Route = Route { method: "GET", answer: Kind::FreeForm, ..POST };
 
 /// Any path of API v2, which has a document of its own.
@@ -101,7 +108,7 @@ impl Route {
     }
 
     pub(crate) fn is_list(&self) -> bool {
-        matches!(self.handler, Handler::ListOfWrites(_))
+        matches!(self.handler, Handler::ListOfWrites | Handler::Offer(_))
     }
 
     pub(crate) fn can_fail_in_part(&self) -> bool {

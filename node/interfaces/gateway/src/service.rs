@@ -1,4 +1,4 @@
-//! Takes a request from the HTTP server to a thread, and its result back.
+//! Takes a request from the HTTP server to a task, and its result back.
 
 mod memory;
 
@@ -19,10 +19,7 @@ use cairn_api::{
 };
 use cairn_client::{ErrorCode, writes::RequestEnd};
 use cairn_telemetry::metrics::Metrics;
-use tokio::{
-    sync::{Semaphore, watch},
-    time::sleep,
-};
+use tokio::{sync::watch, time::sleep};
 
 use self::memory::Reservation;
 use crate::{
@@ -38,6 +35,7 @@ use crate::{
     reply::Reply,
     routes::{self, Route},
     shippers::{self, Warnings},
+    threads::Threads,
 };
 
 const OPENAPI_PATH: &str = "/v1/openapi.json";
@@ -68,8 +66,9 @@ pub(crate) struct Service {
     pub(crate) guard: Guard,
     pub(crate) warnings: Warnings,
     pub(crate) metrics: Arc<Metrics>,
-    /// A permit for each thread. A call keeps its permit also after its caller has left.
-    pub(crate) threads: Arc<Semaphore>,
+    pub(crate) threads: Threads,
+    /// Each call has a receiver, also after its caller has left.
+    pub(crate) calls: watch::Sender<()>,
     pub(crate) request_timeout: Duration,
     pub(crate) stop: watch::Receiver<bool>,
 }
@@ -178,24 +177,27 @@ async fn run(
     id: Arc<str>,
 ) -> Result<Response, Rejection> {
     let mut deadline = pin!(deadline(service));
-    let memory = Reservation::of(route, &request).await?;
-    let permit = tokio::select! {
+    let admission = async {
+        let memory = Reservation::of(route, &request).await;
+        // While no thread is free, a request waits here, where it is known to have no effect.
+        service.threads.run_briefly(|| memory).await
+    };
+    let memory = tokio::select! {
         biased;
-        permit = Arc::clone(&service.threads).acquire_owned() => permit.expect("it is never closed"),
+        memory = admission => memory?,
         _ = &mut deadline => {
-            return Err(Rejection::new(ErrorCode::RateLimited, "all threads of the gateway are busy; nothing was sent"));
+            return Err(Rejection::new(ErrorCode::RateLimited, "the gateway has too many requests in progress; nothing was sent"));
         }
     };
     let shared = Arc::clone(service);
+    let in_progress = service.calls.subscribe();
     let end = RequestEnd::default();
     let _ends = EndOnDrop(end.clone());
-    let task = tokio::task::spawn_blocking(move || {
-        let _permit = permit;
-        if end.has_come() {
-            return Err(Rejection::new(ErrorCode::RequestTimeout, "nothing was sent"));
-        }
-        let reply = call::run(&shared, route, &request, &id, &end)?;
-        Ok(reply.into_response(|body| memory.for_answer(body)))
+    // The task outlasts this future, so that a write whose caller has left is logged, and keeps its memory.
+    let task = tokio::spawn(async move {
+        let _in_progress = in_progress;
+        let reply = call::run(&shared, route, &request, &id, &end).await;
+        reply.map(|reply| reply.into_response(|body| memory.for_answer(body)))
     });
     let (code, why) = tokio::select! {
         biased;

@@ -16,6 +16,7 @@ use crate::{
     handlers::Answer,
     rejection::Rejection,
     routes::{Answerer, Planner},
+    threads::block_on,
 };
 
 /// A write is planned at most so often.
@@ -28,21 +29,36 @@ type Outcome = cairn_client::Result<Vec<Sent>>;
 struct Rivals(Vec<TransactionId>);
 
 /// Makes a write that is a request of its own.
-pub(crate) fn commit(call: &Call<'_>, plan: Planner, answer: Answerer) -> Answer {
+pub(crate) async fn commit(call: &Call<'_>, plan: Planner, answer: Answerer) -> Answer {
+    let threads = &call.service.threads;
+    let is_brief = call.route.is_brief && !call.ledger.has_shards();
     let mut rivals = Rivals::default();
     loop {
-        let steps = match plan(call) {
+        let planned = if is_brief {
+            plan_briefly(call, plan).await
+        } else {
+            threads.run(|| plan(call)).await
+        };
+        let steps = match planned {
             Ok(steps) => steps,
-            Err(rejection) => return unplanned(call, rejection, answer),
+            Err(rejection) => return threads.run(|| unplanned(call, rejection, answer)).await,
         };
         call.request.add_debt(steps.len().saturating_sub(1));
-        call.keep_names(&Vec::from_iter(call.names()))?;
+        call.keep_own_names().await?;
         let has_chosen_key = steps.iter().any(Step::has_own_key);
-        let outcome = call.write(steps);
-        if !(has_chosen_key && rivals.have_grown(&outcome)?) {
+        let outcome = call.write(steps).await;
+        if is_brief && outcome.is_ok() {
             return answer(call, outcome);
         }
+        if !(has_chosen_key && rivals.have_grown(&outcome)?) {
+            return threads.run(|| answer(call, outcome)).await;
+        }
     }
+}
+
+async fn plan_briefly(call: &Call<'_>, plan: Planner) -> Result<Vec<Step>, Rejection> {
+    call.remember_asset().await?;
+    call.service.threads.run_briefly(|| plan(call)).await
 }
 
 /// The answer to a request whose plan has failed. It may repeat one that was made.
@@ -88,22 +104,32 @@ impl<'a> Call<'a> {
         self.mentions.iter().filter_map(|mention| mention.name)
     }
 
-    /// Commits those names that the directory lacks.
+    /// Commits those names that the directory lacks, for a handler that has a thread.
     pub(crate) fn keep_names(&self, names: &[&str]) -> Result<(), Rejection> {
-        self.service.directory.keep(self, names)
+        block_on(self.service.directory.keep(self, names))
+    }
+
+    /// Makes requests in their order: see [`cairn_client::Client::write_each`].
+    pub(crate) async fn submit_each(&self, requests: Vec<WriteRequest>) -> Vec<Outcome> {
+        self.ledger.submit_each(&self.service.threads, requests).await
+    }
+
+    async fn keep_own_names(&self) -> Result<(), Rejection> {
+        let names = Vec::from_iter(self.names());
+        self.service.directory.keep(self, &names).await
     }
 
     /// Commits steps under its idempotency key.
-    fn write(&self, steps: Vec<Step>) -> Outcome {
+    async fn write(&self, steps: Vec<Step>) -> Outcome {
         if steps.is_empty() {
             return Ok(Vec::new());
         }
         let request = self.write_request(steps, self.named_request());
         let planned_at = request.recoveries_noticed;
-        let outcome = self.ledger.write_each(vec![request]).pop();
+        let outcome = self.submit_each(vec![request]).await.pop();
         // The write itself may be the first request after a recovery that has undone the entries of its names.
         if planned_at != Some(self.client.recoveries_noticed()) {
-            let _ = self.keep_names(&Vec::from_iter(self.names()));
+            let _ = self.keep_own_names().await;
         }
         outcome.expect("each request has an outcome")
     }

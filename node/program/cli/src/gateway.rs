@@ -7,7 +7,7 @@ use std::{
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::{Builder, Client, ShardList, Shards, keys::address_of};
-use cairn_gateway::{CALLS_MAX, Config, Gateway, Overrides};
+use cairn_gateway::{Config, Gateway, Overrides, THREADS_MAX};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
@@ -130,7 +130,7 @@ pub(crate) fn client_of_shards(list: &ShardList, settings: &Settings) -> Result<
 }
 
 fn configured(builder: Builder, Settings { ca, api_key, .. }: &Settings) -> Builder {
-    let mut builder = builder.idle_connections(CALLS_MAX / 4).inventing_merge_metadata();
+    let mut builder = builder.idle_connections(THREADS_MAX / 4).inventing_merge_metadata();
     if let Some(path) = ca {
         builder = builder.ca_file(path);
     }

@@ -7,7 +7,10 @@ use crate::{
     api_keys::{ApiKeys, split_key},
     client::{Observer, Shared},
     credentials::{Credentials, TokenSource},
-    http::{connection, tls::{self, Authorities}},
+    http::{
+        connection,
+        tls::{self, Authorities},
+    },
 };
 
 /// The settings of a [`Client`]; [`Client::builder`] makes them.

@@ -10,6 +10,7 @@
 //! A name counts only for the key that follows from it, so nobody can show a wrong one. A validator can hide one.
 
 mod keys;
+mod known;
 mod listing;
 
 use std::{collections::HashMap, fmt, sync::Arc};
@@ -23,13 +24,16 @@ use cairn_ledger::{
 };
 
 use self::keys::DirectoryKeys;
-pub use self::listing::{ListPosition, ListedName, NameList};
+pub use self::{
+    known::KnownEntries,
+    listing::{ListPosition, ListedName, NameList},
+};
 use crate::{
     ClassDefinition, Client, Create, ErasureDefinition, ErrorCode, NamedRequest, PaymentError,
     PublicKey, Query, Result, Sent, Share, Subject, TermsError, TransactionId, Transient,
     keys::MasterSecret,
     terms::{text_of, value_of},
-    writes::{Change, Step, WriteRequest},
+    writes::{Change, RequestEnd, Step, WriteRequest},
 };
 
 /// A name that was erased so often is not kept again. Otherwise a lying validator could prolong a lookup for ever.
@@ -99,7 +103,7 @@ impl Directory {
     }
 
     /// The class that makes entries erasable, which this call declares if necessary. `None` if the ledger allows none.
-    pub fn class(&self, client: &Client) -> Result<Option<String>> {
+    pub fn class(&self, client: &Client, end: &RequestEnd) -> Result<Option<String>> {
         client.chain_for_terms()?;
         if self.has_own_class(client)?.is_none() && self.may_declare(client)? {
             let class = ClassDefinition {
@@ -110,8 +114,11 @@ impl Directory {
                 }),
                 ..ClassDefinition::new(&self.keys.class, self.keys.administrator.public())
             };
+            let draft = client.prepare_class(&class, &[self.keys.administrator.public()]);
+            RequestEnd::check(Some(end))?;
             // Another replica may be faster.
-            if let Err(error) = client.declare_class(&class, &[&self.keys.administrator])
+            if let Err(error) =
+                draft.and_then(|draft| client.sign_and_send(draft, &[&self.keys.administrator]))
                 && self.has_own_class(client)?.is_none()
             {
                 return Err(error);
@@ -135,7 +142,12 @@ impl Directory {
     ///
     /// # Errors
     /// [`TermsError::NotErasable`] for an entry without a class.
-    pub fn erase(&self, client: &Client, account: PublicKey) -> Result<Option<Sent>> {
+    pub fn erase(
+        &self,
+        client: &Client,
+        account: PublicKey,
+        end: &RequestEnd,
+    ) -> Result<Option<Sent>> {
         client.chain_for_terms()?;
         let current_slot = || {
             client.current_height()?;
@@ -144,7 +156,7 @@ impl Directory {
         let mut slot = current_slot()?;
         let mut own = None;
         while let Some(entry) = slot.entry {
-            let outcome = self.erase_entry(client, &slot, entry);
+            let outcome = self.erase_entry(client, &slot, entry, end);
             let later = current_slot();
             // Another replica may have been faster.
             if later.as_ref().is_ok_and(|later| later.generation > slot.generation) {
@@ -168,7 +180,13 @@ impl Directory {
         }
     }
 
-    fn erase_entry(&self, client: &Client, slot: &Slot, entry: TransactionId) -> Result<Sent> {
+    fn erase_entry(
+        &self,
+        client: &Client,
+        slot: &Slot,
+        entry: TransactionId,
+        end: &RequestEnd,
+    ) -> Result<Sent> {
         let administrator = self.keys.administrator.public();
         let erasure = Erasure::split(Ground::Administrator, vec![Target::new(entry, entry)], None);
         let terms = Terms::declaring(Declares::Erasure, client.writable_chain()?).add_to("null");
@@ -177,6 +195,7 @@ impl Directory {
         let output = [Share::to(administrator, 1)];
         let draft =
             build::prepare_create(&erasure[0].to_json(), &metadata, &output, &[administrator]);
+        RequestEnd::check(Some(end))?;
         match client.sign_and_send(draft.map_err(PaymentError::Build)?, &[&self.keys.administrator])
         {
             Err(error) if error.code() == Some(&ErrorCode::ErasureGround) => {

@@ -106,7 +106,7 @@ impl Client {
     }
 
     /// Whether a validator has reported a protocol that takes writes.
-    pub(crate) fn is_writable(&self) -> bool {
+    pub fn is_writable(&self) -> bool {
         self.0.state.is_writable.load(Relaxed)
     }
 

@@ -35,7 +35,8 @@ fn a_request_and_a_sealed_payment_with_one_key_pay_once() {
     };
     let paid = client.transfer(&sealed(&payment, "INV-1", &a), &[&a]).unwrap();
     assert!(request("INV-1").is_err());
-    let closed = close_key(slice::from_ref(&client), &NamedRequest::new("INV-1", ""), &a).unwrap();
+    let closed =
+        close_key(slice::from_ref(&client), &NamedRequest::new("INV-1", ""), &a, None).unwrap();
     assert!(matches!(closed, FinalKey::Written(sent) if sent[0].id == paid.id));
     request("INV-2").unwrap();
     assert!(client.transfer(&sealed(&payment, "INV-2", &a), &[&a]).is_err());

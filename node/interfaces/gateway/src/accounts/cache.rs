@@ -1,6 +1,7 @@
-//! A map of limited size, which forgets the entries that were not used for the longest time.
+//! A map of limited size, which forgets the entries that were not used for the longest time. It forgets none
+//! while there are at most `entries_max`, and never has more than half as many again.
 
-use std::{borrow::Borrow, collections::HashMap, hash::Hash, mem};
+use std::{borrow::Borrow, collections::HashMap, hash::Hash};
 
 use parking_lot::Mutex;
 
@@ -9,7 +10,7 @@ pub(crate) struct Cache<K, V> {
     generations: Mutex<Generations<K, V>>,
 }
 
-/// Each has at most half of the entries. An entry that is used moves to `new`.
+/// `new` has at most half of `entries_max`. An entry that is used moves there.
 struct Generations<K, V> {
     new: HashMap<K, V>,
     old: HashMap<K, V>,
@@ -42,7 +43,10 @@ impl<K: Eq + Hash, V: Clone> Cache<K, V> {
 impl<K: Eq + Hash, V> Generations<K, V> {
     fn insert(&mut self, key: K, value: V, entries_max: usize) {
         if self.new.len() >= entries_max / 2 {
-            self.old = mem::take(&mut self.new);
+            if self.old.len() + self.new.len() > entries_max {
+                self.old.clear();
+            }
+            self.old.extend(self.new.drain());
         }
         self.new.insert(key, value);
     }
@@ -60,6 +64,13 @@ mod tests {
             assert_eq!(cache.get(&0), Some(()));
         }
         let generations = cache.generations.lock();
-        assert!(generations.new.len() + generations.old.len() <= 10);
+        assert!(generations.new.len() + generations.old.len() <= 15);
+    }
+
+    #[test]
+    fn as_many_entries_as_its_size_are_all_kept_when_they_are_used_in_turn() {
+        let cache = Cache::new(10);
+        (0..10).for_each(|number| cache.insert(number, ()));
+        assert!((0..100).all(|turn| cache.get(&(turn % 10)).is_some()));
     }
 }

@@ -89,7 +89,7 @@ pub(crate) fn publish_reader_key(call: &Call<'_>) -> Answer {
     let newest = *keys.public().last().expect("every account has a derived key");
     let reader = call.signer(&call.parameters, "name")?;
     call.keep_names(&Vec::from_iter(call.names()))?;
-    let published = call.client.publish_first_reader_key(&reader, newest)?;
+    let published = call.client.publish_first_reader_key(&reader, newest, call.end)?;
     if !keys.has(&published.key) {
         let why = "the account has published a reader key whose secret the gateway lacks: name its file in `reader_keys`";
         return Err(Rejection::own(NOT_POSSIBLE, why));

@@ -18,7 +18,7 @@ pub(crate) fn close(call: &Call<'_>) -> Answer {
         .map_err(|why| call.body.rejection("key", ErrorCode::FieldValue, why))?;
     let account = call.signer(&call.parameters, "name")?;
     let answer = Object::default();
-    Ok(match close_key(call.ledger.all(), &named(key, String::new()), &account)? {
+    Ok(match close_key(call.ledger.all(), &named(key, String::new()), &account, Some(call.end))? {
         FinalKey::Closed => Reply::of(answer.json("closed", &true)),
         FinalKey::Written(sent) => {
             let transactions = sent.iter().map(|sent| Object::default().committed(sent)).collect();

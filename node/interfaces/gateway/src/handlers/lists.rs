@@ -12,17 +12,20 @@ use crate::{
     writes::{atomic::AtomicList, each},
 };
 
-pub(crate) fn write(call: &Call<'_>) -> Answer {
+pub(crate) async fn write(call: &Call<'_>) -> Answer {
+    let threads = &call.service.threads;
     if call.body.boolean("atomic") == Some(true) {
-        let answers = AtomicList::of(call)?.commit()?;
-        return Ok(results(call, answers.into_iter().map(Ok).collect()));
+        let mut list = threads.run(|| AtomicList::of(call)).await?;
+        let replies = list.commit().await?;
+        return Ok(threads.run(|| results(call, replies.into_iter().map(Ok).collect())).await);
     }
     if call.idempotency_key.is_some() {
         let why =
             "cannot be given for a list that is not atomic: give each write its `idempotency_key`";
         return Err(Rejection::at(IDEMPOTENCY_KEY, ErrorCode::ParamInvalid, why));
     }
-    Ok(results(call, each::commit(call)))
+    let answers = each::commit(call).await;
+    Ok(threads.run(|| results(call, answers)).await)
 }
 
 /// The answer to a list. It counts as replayed if each element is.

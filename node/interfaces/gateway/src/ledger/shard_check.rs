@@ -45,6 +45,11 @@ impl ShardCheck {
         self.is_shard.load(Acquire)
     }
 
+    /// Whether the ledger has answered that it is no shard.
+    pub(crate) fn has_passed(&self) -> bool {
+        self.has_asked.load(Acquire) && !self.is_shard()
+    }
+
     /// Fails on a shard. Only a request that comes before the first answer asks the ledger itself.
     pub(crate) fn refuse_shard(&self, client: &Client) -> Result<(), Rejection> {
         if !self.has_asked.load(Acquire) {

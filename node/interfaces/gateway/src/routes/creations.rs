@@ -13,7 +13,7 @@ pub(super) static ROUTES: &[Route] = &[
         handler: Write { plan: creations::creation, answer: creations::created }, ..POST },
     Route { label: "gateway/issue", path: "/v1/issues", summary: "Issue more of an asset whose class is reissuable",
         action: Action::Issue, body: Some(&ISSUE),
-        handler: Write { plan: creations::issue, answer: creations::created }, ..PAYMENT },
+        handler: Write { plan: creations::issue, answer: creations::created }, ..BRIEF_PAYMENT },
     Route { label: "gateway/attest", path: "/v1/attestations", summary: "Add a signed claim or event about an asset or a party",
         action: Action::Attest, body: Some(&ATTEST),
         handler: Write { plan: creations::attestation, answer: creations::created }, ..POST },

@@ -10,7 +10,7 @@ pub(super) static ROUTES: &[Route] = &[
         handler: Write { plan: holds::refunds::refund, answer: holds::refunds::refunded }, ..PAYMENT },
     Route { label: "gateway/hold", path: "/v1/holds", summary: "Set an amount aside for a receiver. The transaction's id names the hold",
         action: Action::Hold, body: Some(&HOLD),
-        handler: Write { plan: holds::hold, answer: payments::paid }, ..PAYMENT },
+        handler: Write { plan: holds::hold, answer: payments::paid }, ..BRIEF_PAYMENT },
     Route { label: "gateway/captureHold", path: "/v1/holds/{id}/capture", summary: "Take a hold or a part of it, and end it",
         action: Action::Hold, parameters: &[ID], body: Some(&CAPTURE),
         handler: Write { plan: holds::capture, answer: holds::ended }, ..PAYMENT },

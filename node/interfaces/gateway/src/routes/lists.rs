@@ -1,13 +1,12 @@
 //! Lists of writes.
 
 use super::*;
-use crate::handlers::lists;
 
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/write", path: "/v1/writes", summary: "Make a list of writes, all or none, or each by itself",
         action: Action::Transfer, body: Some(&LIST), answer: Object(&RESULTS),
-        handler: Handler::ListOfWrites(lists::write), ..POST },
+        handler: Handler::ListOfWrites, ..POST },
 ];
 
 #[rustfmt::skip]

@@ -7,7 +7,7 @@ use crate::handlers::offers;
 pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/makeOffer", path: "/v1/offers", summary: "Sign a list of writes that counts only with transfers of other parties",
         action: Action::External, body: Some(&MAKE), answer: Object(&OFFER),
-        handler: Handler::ListOfWrites(offers::make), ..POST },
+        handler: Handler::Offer(offers::make), ..POST },
     Route { label: "gateway/reviewOffer", path: "/v1/offers/review", summary: "What an offer does, and whether it is open",
         body: Some(&REVIEW), answer: Object(&OFFER), handler: Direct(offers::review), ..POST },
     Route { label: "gateway/countersignOffer", path: "/v1/offers/countersign", summary: "Sign an offer if it does what the accounts agree to, and commit it if it is complete",

@@ -7,7 +7,7 @@
 //! | bodies of events, likewise | 48 |
 //! | writes | 112 |
 //! | reads | 112 |
-//! | small requests, which only their threads limit | 64 |
+//! | small requests: about 3,000 payments | 64 |
 //!
 //! The rest of the chart's 512 MiB is for the program, its caches and its connections.
 
@@ -36,9 +36,11 @@ const POOL_BYTES: usize = 112 * MIB;
 static READS: Semaphore = Semaphore::const_new(POOL_BYTES / KIB);
 static WRITES: Semaphore = Semaphore::const_new(POOL_BYTES / KIB);
 
-/// A request that needs no more reserves nothing, so it never waits for a large one.
+/// Requests that need no more have a pool of their own, so they never wait for a large one.
 const SMALL_BYTES_MAX: usize = 128 * KIB;
+static SMALL: Semaphore = Semaphore::const_new(64 * MIB / KIB);
 
+/// A large request waits so long for its memory, and a small one until its deadline.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// A byte of a body is in the request, its meaning, its step, its draft, its transaction and its batch, with spare room.
@@ -47,7 +49,7 @@ const COPIES: usize = 12;
 /// The parsed size of a value in the worst case, which is a list with one element.
 const VALUE_BYTES: usize = 160;
 
-/// The call, the transaction and the answer of an element of a list, without its data.
+/// The call, the transaction and the answer of one write, without its data.
 const ELEMENT_BYTES: usize = 16 * KIB;
 
 /// JSON takes so many bytes for a control character.
@@ -66,7 +68,7 @@ const ROW_BYTES: usize = KIB;
 const TRANSACTION_BYTES: usize = 32 * TRANSACTION_BYTES_MAX;
 
 /// Memory that is set aside until it is dropped.
-pub(super) struct Reservation(Option<SemaphorePermit<'static>>);
+pub(super) struct Reservation(SemaphorePermit<'static>);
 
 /// The body of an answer, with its memory.
 struct ReservedBody {
@@ -75,12 +77,13 @@ struct ReservedBody {
 }
 
 impl Reservation {
-    /// Waits a little for the memory of a request.
+    /// Waits for the memory of a request.
     pub(super) async fn of(route: &Route, request: &AdmittedRequest) -> Result<Self, Rejection> {
         let answer = if route.is_write() { 0 } else { read_bytes(route, request) };
         let bytes = body_bytes(route, request) + answer;
         if bytes <= SMALL_BYTES_MAX {
-            return Ok(Self(None));
+            let permit = SMALL.acquire_many((bytes + ELEMENT_BYTES).div_ceil(KIB) as u32).await;
+            return Ok(Self(permit.expect("it is never closed")));
         }
         if bytes > POOL_BYTES {
             let why = "the body has too many values: send fewer writes at once, or less data";
@@ -88,7 +91,7 @@ impl Reservation {
         }
         let pool = if route.is_write() { &WRITES } else { &READS };
         match timeout(WAIT_MAX, pool.acquire_many(bytes.div_ceil(KIB) as u32)).await {
-            Ok(permit) => Ok(Self(Some(permit.expect("it is never closed")))),
+            Ok(permit) => Ok(Self(permit.expect("it is never closed"))),
             Err(_) => {
                 let why = "other large requests take the gateway's memory; nothing was sent: repeat the request";
                 Err(Rejection::new(ErrorCode::RateLimited, why))
@@ -98,7 +101,7 @@ impl Reservation {
 
     /// Frees all but the size of an answer, which stays reserved until its last byte is sent.
     pub(super) fn for_answer(self, mut bytes: Vec<u8>) -> Bytes {
-        let Some(mut permit) = self.0 else { return bytes.into() };
+        let mut permit = self.0;
         bytes.shrink_to_fit();
         let kept = permit.split(bytes.len().div_ceil(KIB).min(permit.num_permits()));
         Bytes::from_owner(ReservedBody { bytes, _permit: kept })

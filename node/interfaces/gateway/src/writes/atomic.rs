@@ -9,7 +9,7 @@ use cairn_client::{
 };
 
 use super::{
-    Rivals,
+    Outcome, Rivals,
     element::{Element, WRITES},
 };
 use crate::{
@@ -97,14 +97,17 @@ impl<'a> AtomicList<'a> {
     }
 
     /// Makes the list, and logs each element. Returns their answers.
-    pub(crate) fn commit(&mut self) -> Result<Vec<Reply>, Rejection> {
+    pub(crate) async fn commit(&mut self) -> Result<Vec<Reply>, Rejection> {
+        let service = self.call.service;
         self.call.request.add_debt(self.elements.len() - 1);
-        self.elements.iter().for_each(|element| log::begun(&element.call));
-        let replies = self.write();
-        for element in &self.elements {
-            log::ended(&element.call, replies.as_ref().map(|replies| &replies[element.at]));
-        }
+        service.threads.run(|| self.log_begun()).await;
+        let replies = self.write().await;
+        service.threads.run(|| self.log_ended(&replies)).await;
         replies
+    }
+
+    pub(crate) fn log_begun(&self) {
+        self.elements.iter().for_each(|element| log::begun(&element.call));
     }
 
     /// The answer of each element, from the transaction of each step.
@@ -139,25 +142,40 @@ impl<'a> AtomicList<'a> {
         }
     }
 
-    fn write(&mut self) -> Result<Vec<Reply>, Rejection> {
+    async fn write(&mut self) -> Result<Vec<Reply>, Rejection> {
+        let service = self.call.service;
         let mut rivals = Rivals::default();
         loop {
-            let plan = match self.plan() {
+            let planned = service.threads.run(|| self.plan()).await;
+            let plan = match planned {
                 Ok(plan) => plan,
-                Err(rejection) => {
-                    let first = self.call.first_result().ok_or(rejection)??;
-                    return self.replies(&self.former_places(&first), &first);
-                }
+                Err(rejection) => return service.threads.run(|| self.unplanned(rejection)).await,
             };
             self.call.request.add_debt(plan.steps.len().saturating_sub(self.elements.len()));
-            self.call.keep_names(&Vec::from_iter(self.call.names()))?;
-            let outcome = self.call.write(plan.steps.clone());
+            self.call.keep_own_names().await?;
+            let outcome = self.call.write(plan.steps.clone()).await;
             if !(plan.steps.iter().any(Step::has_own_key) && rivals.have_grown(&outcome)?) {
-                let sent = outcome.map_err(|error| self.rejection(&plan, error))?;
-                let is_as_planned = sent.len() == plan.steps.len();
-                let places = if is_as_planned { plan.places } else { self.former_places(&sent) };
-                return self.replies(&places, &sent);
+                return service.threads.run(|| self.answers(plan, outcome)).await;
             }
+        }
+    }
+
+    /// The answers to a list whose plan has failed. It may repeat one that was made.
+    fn unplanned(&self, rejection: Rejection) -> Result<Vec<Reply>, Rejection> {
+        let first = self.call.first_result().ok_or(rejection)??;
+        self.replies(&self.former_places(&first), &first)
+    }
+
+    fn answers(&self, plan: ListPlan, outcome: Outcome) -> Result<Vec<Reply>, Rejection> {
+        let sent = outcome.map_err(|error| self.rejection(&plan, error))?;
+        let is_as_planned = sent.len() == plan.steps.len();
+        let places = if is_as_planned { plan.places } else { self.former_places(&sent) };
+        self.replies(&places, &sent)
+    }
+
+    fn log_ended(&self, replies: &Result<Vec<Reply>, Rejection>) {
+        for element in &self.elements {
+            log::ended(&element.call, replies.as_ref().map(|replies| &replies[element.at]));
         }
     }
 

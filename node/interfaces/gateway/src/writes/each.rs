@@ -3,14 +3,17 @@
 //! Elements are planned ahead and sent together, so that they share blocks. An element whose plan depends on one that
 //! is still pending is planned again after that one.
 
-use std::{collections::HashSet, mem};
+use std::{
+    collections::{HashSet, VecDeque},
+    mem,
+};
 
 use cairn_client::{
     ErrorCode, PaymentError,
-    writes::{Change, Step},
+    writes::{Change, Step, WriteRequest},
 };
 
-use super::{element::Element, rival_in, unplanned};
+use super::{Outcome, element::Element, rival_in, unplanned};
 use crate::{
     call::{Call, log},
     handlers::Answer,
@@ -21,142 +24,211 @@ use crate::{
 const FUTILE_WAITS_MAX: usize = 16;
 
 /// Makes the elements in the field `writes`, and returns the answer of each.
-pub(crate) fn commit(list: &Call<'_>) -> Vec<Answer> {
-    let mut progress = Progress {
-        list,
-        answers: Vec::new(),
-        pending: Vec::new(),
-        subjects: HashSet::new(),
-        futile_waits: 0,
-    };
-    let elements = Element::all_of(list);
-    // The request has paid for its first element.
-    list.request.add_debt(elements.len().saturating_sub(1));
-    for element in elements {
-        progress.answers.push(None);
-        match element.and_then(keyed) {
-            Ok(element) => progress.add(element),
-            Err(rejection) => {
-                *progress.answers.last_mut().expect("just added") = Some(Err(rejection))
-            }
-        }
+pub(crate) async fn commit(list: &Call<'_>) -> Vec<Answer> {
+    let threads = &list.service.threads;
+    let mut progress = threads.run(|| Progress::of(list)).await;
+    while !progress.unplanned.is_empty() {
+        threads.run(|| progress.plan_ahead()).await;
+        progress.flush().await;
     }
-    progress.flush();
     progress.answers.into_iter().map(|answer| answer.expect("nothing is pending")).collect()
 }
 
 struct Progress<'a, 'list> {
     list: &'list Call<'a>,
-    /// For each element so far. `None` while it is pending.
+    /// For each element. `None` until it has ended.
     answers: Vec<Option<Answer>>,
+    unplanned: VecDeque<(Element<'a>, Attempt)>,
     /// The elements that are planned and not sent.
-    pending: Vec<(Element<'a>, Vec<Step>)>,
+    pending: Vec<Pending<'a>>,
+    /// The request of each of those.
+    requests: Vec<WriteRequest>,
     /// The ids and assets that those elements name.
     subjects: HashSet<&'a str>,
     futile_waits: usize,
 }
 
-impl<'a> Progress<'a, '_> {
-    fn add(&mut self, element: Element<'a>) {
-        log::begun(&element.call);
-        let steps = match self.plan(&element) {
-            Ok(steps) => steps,
-            Err(rejection) if self.list.end.has_come() => {
-                return self.end(&element, Err(rejection));
+/// Why an element is planned.
+#[derive(Clone, Copy, PartialEq)]
+enum Attempt {
+    First,
+    /// The pending elements could make its plan stale.
+    AfterStalePlan,
+    /// They could mend its plan.
+    AfterFailedPlan,
+}
+
+struct Pending<'a> {
+    element: Element<'a>,
+    has_chosen_key: bool,
+}
+
+impl<'a, 'list> Progress<'a, 'list> {
+    fn of(list: &'list Call<'a>) -> Self {
+        let elements = Element::all_of(list);
+        // The request has paid for its first element.
+        list.request.add_debt(elements.len().saturating_sub(1));
+        let mut answers = Vec::new();
+        let mut unplanned = VecDeque::new();
+        for element in elements {
+            match element.and_then(keyed) {
+                Ok(element) => {
+                    answers.push(None);
+                    unplanned.push_back((element, Attempt::First));
+                }
+                Err(rejection) => answers.push(Some(Err(rejection))),
             }
-            Err(rejection) => {
-                return self
-                    .end(&element, unplanned(&element.call, rejection, element.member.answer));
-            }
-        };
-        if steps.is_empty() {
-            return self.end(&element, element.answer(Ok(Vec::new())));
         }
-        self.list.request.add_debt(steps.len() - 1);
-        // Every later plan may read the class.
-        let is_class = steps.iter().any(|step| matches!(step.change, Change::Class(..)));
-        self.subjects.extend(element.subjects());
-        self.pending.push((element, steps));
-        if is_class {
-            self.flush();
+        Self {
+            list,
+            answers,
+            unplanned,
+            pending: Vec::new(),
+            requests: Vec::new(),
+            subjects: HashSet::new(),
+            futile_waits: 0,
         }
     }
 
-    fn plan(&mut self, element: &Element<'a>) -> Result<Vec<Step>, Rejection> {
-        if self.list.end.has_come() {
-            return Err(cairn_client::Error::from(PaymentError::RequestEnded).into());
+    /// Plans elements, until one has to wait for those that are pending.
+    fn plan_ahead(&mut self) {
+        while let Some((element, attempt)) = self.unplanned.pop_front() {
+            if attempt == Attempt::First {
+                log::begun(&element.call);
+            }
+            if self.list.end.has_come() {
+                let ended = cairn_client::Error::from(PaymentError::RequestEnded);
+                self.end(&element, Err(ended.into()));
+                continue;
+            }
+            let planned = element.plan();
+            self.futile_waits +=
+                usize::from(attempt == Attempt::AfterFailedPlan && planned.is_err());
+            let waits = self.depends_on_pending(&element, &planned);
+            match planned {
+                Err(mut rejection) if waits && self.futile_waits >= FUTILE_WAITS_MAX => {
+                    rejection.0.detail += ". Many writes of this list have failed, so this one has not waited for those before it";
+                    self.end_unplanned(&element, rejection);
+                }
+                Err(_) if waits => {
+                    return self.unplanned.push_front((element, Attempt::AfterFailedPlan));
+                }
+                Ok(_) if waits => {
+                    return self.unplanned.push_front((element, Attempt::AfterStalePlan));
+                }
+                Err(rejection) => self.end_unplanned(&element, rejection),
+                Ok(steps) if steps.is_empty() => self.end(&element, element.answer(Ok(Vec::new()))),
+                Ok(steps) => {
+                    let is_class =
+                        steps.iter().any(|step| matches!(step.change, Change::Class(..)));
+                    self.add(element, steps);
+                    // Every later plan may read the class.
+                    if is_class {
+                        return;
+                    }
+                }
+            }
         }
-        let planned = element.plan();
-        let waits = match &planned {
+    }
+
+    fn depends_on_pending(
+        &self,
+        element: &Element<'a>,
+        planned: &Result<Vec<Step>, Rejection>,
+    ) -> bool {
+        match planned {
             _ if self.pending.is_empty() => false,
             Ok(steps) => {
                 steps.iter().any(is_bound_to_state)
                     && element.subjects().iter().any(|subject| self.subjects.contains(subject))
             }
             Err(rejection) => depends_on_state(rejection),
-        };
-        match planned {
-            Err(mut rejection) if waits && self.futile_waits == FUTILE_WAITS_MAX => {
-                rejection.0.detail += ". Many writes of this list have failed, so this one has not waited for those before it";
-                Err(rejection)
-            }
-            _ if waits => {
-                self.flush();
-                let again = element.plan();
-                self.futile_waits += usize::from(again.is_err() && planned.is_err());
-                again
-            }
-            planned => planned,
         }
     }
 
+    fn add(&mut self, element: Element<'a>, steps: Vec<Step>) {
+        self.list.request.add_debt(steps.len() - 1);
+        self.subjects.extend(element.subjects());
+        let has_chosen_key = steps.iter().any(Step::has_own_key);
+        self.requests.push(self.list.write_request(steps, element.call.named_request()));
+        self.pending.push(Pending { element, has_chosen_key });
+    }
+
     /// Commits the pending elements.
-    fn flush(&mut self) {
+    async fn flush(&mut self) {
+        let list = self.list;
         self.subjects.clear();
         let pending = mem::take(&mut self.pending);
+        let requests = mem::take(&mut self.requests);
         if pending.is_empty() {
             return;
         }
-        let names: HashSet<_> =
-            pending.iter().flat_map(|(element, _)| element.call.names()).collect();
-        if let Err(rejection) = self.list.keep_names(&Vec::from_iter(names)) {
-            for (element, _) in &pending {
+        let names = names_in(&pending);
+        if let Err(rejection) = list.service.directory.keep(list, &names).await {
+            for Pending { element, .. } in &pending {
                 self.end(element, Err(rejection.clone()));
             }
             return;
         }
-        let mut elements = Vec::new();
-        let mut requests = Vec::new();
-        for (element, steps) in pending {
-            let has_chosen_key = steps.iter().any(Step::has_own_key);
-            requests.push(self.list.write_request(steps, element.call.named_request()));
-            elements.push((element, has_chosen_key));
+        let outcomes = list.submit_each(requests).await;
+        let is_recovered = list.notices_recovery();
+        let overtaken =
+            list.service.threads.run(|| self.answer_all(pending, outcomes, is_recovered)).await;
+        for element in overtaken {
+            let answer =
+                super::commit(&element.call, element.member.plan, element.member.answer).await;
+            self.end_unless_void(element, answer, is_recovered);
         }
-        let outcomes = self.list.ledger.write_each(requests);
-        let is_recovered = self.list.notices_recovery();
-        let mut void = Vec::new();
-        for ((element, has_chosen_key), outcome) in elements.into_iter().zip(outcomes) {
-            let has_failed = outcome.is_err();
-            let answer = if has_chosen_key && rival_in(&outcome).is_some() {
-                super::commit(&element.call, element.member.plan, element.member.answer)
-            } else {
-                element.answer(outcome)
-            };
-            if is_recovered && has_failed && answer.as_ref().is_err_and(|it| !it.is_unknown()) {
-                void.push(element);
-            } else {
-                self.end(&element, answer);
+    }
+
+    /// Returns the elements whose chosen key a rival has taken.
+    fn answer_all(
+        &mut self,
+        pending: Vec<Pending<'a>>,
+        outcomes: Vec<Outcome>,
+        is_recovered: bool,
+    ) -> Vec<Element<'a>> {
+        let mut overtaken = Vec::new();
+        for (Pending { element, has_chosen_key }, outcome) in pending.into_iter().zip(outcomes) {
+            if has_chosen_key && rival_in(&outcome).is_some() {
+                overtaken.push(element);
+                continue;
             }
+            let may_be_void = is_recovered && outcome.is_err();
+            let answer = element.answer(outcome);
+            self.end_unless_void(element, answer, may_be_void);
         }
-        // Their plans rested on blocks that the recovery may have abandoned.
-        void.into_iter().for_each(|element| self.add(element));
-        self.flush();
+        overtaken
+    }
+
+    /// A failed element is planned again if its plan may rest on blocks that a recovery has abandoned.
+    fn end_unless_void(&mut self, element: Element<'a>, answer: Answer, may_be_void: bool) {
+        if may_be_void && answer.as_ref().is_err_and(|it| !it.is_unknown()) {
+            let place = self.unplanned.partition_point(|(other, _)| other.at < element.at);
+            self.unplanned.insert(place, (element, Attempt::First));
+        } else {
+            self.end(&element, answer);
+        }
+    }
+
+    fn end_unplanned(&mut self, element: &Element<'_>, rejection: Rejection) {
+        let answer = if self.list.end.has_come() {
+            Err(rejection)
+        } else {
+            unplanned(&element.call, rejection, element.member.answer)
+        };
+        self.end(element, answer);
     }
 
     fn end(&mut self, element: &Element<'_>, answer: Answer) {
         log::ended(&element.call, answer.as_ref());
         self.answers[element.at] = Some(answer.map_err(|rejection| element.located(rejection)));
     }
+}
+
+fn names_in<'a>(pending: &[Pending<'a>]) -> Vec<&'a str> {
+    let names: HashSet<_> = pending.iter().flat_map(|it| it.element.call.names()).collect();
+    Vec::from_iter(names)
 }
 
 fn keyed(element: Element<'_>) -> Result<Element<'_>, Rejection> {

@@ -1,14 +1,16 @@
-//! Lists the names of a directory, the oldest first. It holds one page of entries at a time.
+//! Lists the names of a directory, the oldest first: from the `known` entries, or else by reading one page at a time.
 
 use std::{fmt, str::FromStr};
 
-use cairn_api_types::Output;
-
-use super::{Directory, KeyOf, outputs_of};
+use super::{
+    Directory, KeyOf,
+    known::{Entry, KnownEntries},
+    outputs_of,
+};
 use crate::{Client, Height, PublicKey, Result, TransactionId};
 
 /// The entries of one request.
-const PAGE_SIZE: u64 = 1000;
+pub(super) const PAGE_SIZE: u64 = 1000;
 
 /// A call reads at most so many pages, however few names they have.
 const PAGES_MAX: usize = 200;
@@ -40,10 +42,19 @@ pub struct NameList {
 #[derive(Clone, Debug)]
 pub struct ListPosition {
     height: Height,
-    /// The last entry of the page that was returned already.
+    /// The last entry that was returned already. It is on the page, or on a later one.
     after: Option<TransactionId>,
     /// The validators' cursor of the page; empty for the first.
     page: String,
+}
+
+/// Selects the names of one call.
+struct Wanted<'a> {
+    limit: usize,
+    /// Later entries are left out, so that a list that grows has an end.
+    height: Height,
+    name: &'a dyn Fn(&str) -> bool,
+    key_of: KeyOf<'a>,
 }
 
 impl Directory {
@@ -54,6 +65,7 @@ impl Directory {
     pub fn list(
         &self,
         client: &Client,
+        known: &KnownEntries,
         from: Option<ListPosition>,
         limit: usize,
         is_wanted: impl Fn(&str) -> bool,
@@ -61,62 +73,104 @@ impl Directory {
     ) -> Result<Option<NameList>> {
         client.chain_for_terms()?;
         let current = client.current_height()?;
-        let ListPosition { height, mut after, page: mut cursor } =
+        let from =
             from.unwrap_or(ListPosition { height: current, after: None, page: String::new() });
+        let wanted = Wanted { limit, height: from.height, name: &is_wanted, key_of };
+        if from.page.is_empty()
+            && let Some(entries) = self.all_entries(client, known, current)?
+        {
+            let Some(entries) = following(&entries, from.after) else { return Ok(None) };
+            let mut names = Vec::new();
+            self.add_names(client, entries, &wanted, &mut names)?;
+            let next =
+                cut(&mut names, limit).map(|last| ListPosition { after: Some(last), ..from });
+            return Ok(Some(NameList { names, height: wanted.height, next }));
+        }
+        self.list_by_pages(client, from, &wanted, current)
+    }
+
+    fn list_by_pages(
+        &self,
+        client: &Client,
+        mut position: ListPosition,
+        wanted: &Wanted<'_>,
+        current: Height,
+    ) -> Result<Option<NameList>> {
+        let height = position.height;
         let mut query = outputs_of(&self.keys.keeper.public()).page_size(PAGE_SIZE);
-        if !cursor.is_empty() {
-            query = query.cursor(&cursor);
+        if !position.page.is_empty() {
+            query = query.cursor(&position.page);
         }
         let mut names = Vec::new();
         for page in client.outputs(query).at_least(current).take(PAGES_MAX) {
             let page = page?;
-            let mut outputs = page.items.iter();
-            if let Some(after) = after.take()
-                && !outputs.any(|listed| listed.output.transaction_id == after)
-            {
-                return Ok(None);
-            }
-            names.extend(self.kept_names(client, outputs.as_slice(), &is_wanted, key_of)?);
-            if names.len() > limit {
+            let entries = Vec::from_iter(page.items.iter().map(|output| self.entry_in(output)));
+            if let Some(entries) = following(&entries, position.after) {
+                self.add_names(client, entries, wanted, &mut names)?;
                 // Names of earlier pages are fewer than the limit, so the last one that stays is of this page.
-                names.truncate(limit);
-                after = names.last().map(|listed| listed.entry);
-                break;
+                position.after = cut(&mut names, wanted.limit);
+                if position.after.is_some() {
+                    break;
+                }
             }
             let Some(next) = page.next_cursor else {
-                return Ok(Some(NameList { names, height, next: None }));
+                return Ok(position.after.is_none().then_some(NameList {
+                    names,
+                    height,
+                    next: None,
+                }));
             };
-            cursor = next;
-            if names.len() == limit {
+            position.page = next;
+            if names.len() == wanted.limit {
                 break;
             }
         }
-        let next = Some(ListPosition { height, after, page: cursor });
-        Ok(Some(NameList { names, height, next }))
+        Ok(Some(NameList { names, height, next: Some(position) }))
     }
 
-    /// Anybody can give the keeper an output with a copy of an entry's metadata, so each name must have its slot.
-    fn kept_names(
+    /// Adds names until there is one more than the limit. Each must have its slot, because it may be erased, and because
+    /// anybody can give the keeper an output with a copy of an entry's metadata.
+    fn add_names(
         &self,
         client: &Client,
-        outputs: &[Output],
-        is_wanted: &impl Fn(&str) -> bool,
-        key_of: KeyOf<'_>,
-    ) -> Result<Vec<ListedName>> {
-        let mut names = Vec::new();
-        // A statement is never listed without its metadata, unless it is erased.
-        for listed in outputs {
-            let name = listed.metadata.as_ref().and_then(|metadata| self.name_in(metadata.get()));
-            if let Some(name) = name.filter(|name| is_wanted(name)) {
-                let entry = listed.output.transaction_id;
-                names.push(ListedName { key: key_of(&name), name, entry });
+        entries: &[Entry],
+        wanted: &Wanted<'_>,
+        names: &mut Vec<ListedName>,
+    ) -> Result<()> {
+        let entries = entries.iter().take_while(|entry| entry.height <= wanted.height);
+        let mut candidates = entries.filter_map(|entry| {
+            let name = entry.name.as_deref().filter(|name| (wanted.name)(name))?;
+            Some(ListedName { name: name.to_owned(), key: (wanted.key_of)(name), entry: entry.id })
+        });
+        // The parts grow, so that many copies cost few requests.
+        let mut size = wanted.limit.saturating_add(1);
+        while names.len() <= wanted.limit {
+            let part = Vec::from_iter(candidates.by_ref().take(size));
+            if part.is_empty() {
+                break;
             }
+            let slots =
+                self.slots(client, &Vec::from_iter(part.iter().map(|listed| listed.key)))?;
+            let kept = part.into_iter().zip(slots);
+            let kept = kept.filter(|(listed, slot)| slot.entry == Some(listed.entry));
+            names.extend(kept.map(|(listed, _)| listed));
+            size = size.saturating_mul(2);
         }
-        let slots = self.slots(client, &Vec::from_iter(names.iter().map(|listed| listed.key)))?;
-        let kept = names.into_iter().zip(slots);
-        let kept = kept.filter(|(listed, slot)| slot.entry == Some(listed.entry));
-        Ok(kept.map(|(listed, _)| listed).collect())
+        Ok(())
     }
+}
+
+/// `None` if the entries lack the one that is named.
+fn following(entries: &[Entry], after: Option<TransactionId>) -> Option<&[Entry]> {
+    let Some(after) = after else { return Some(entries) };
+    Some(&entries[entries.iter().position(|entry| entry.id == after)? + 1..])
+}
+
+/// Removes the names beyond the limit. If there were any, it returns the last entry that stays.
+fn cut(names: &mut Vec<ListedName>, limit: usize) -> Option<TransactionId> {
+    let is_longer = names.len() > limit;
+    names.truncate(limit);
+    names.last().filter(|_| is_longer).map(|listed| listed.entry)
 }
 
 impl fmt::Display for ListPosition {

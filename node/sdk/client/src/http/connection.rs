@@ -267,7 +267,8 @@ mod tests {
             return;
         }
         let (address, server) = server(100);
-        let client = Client::new(["first", "second"].map(|it| format!("http://{address}/{it}"))).unwrap();
+        let client =
+            Client::new(["first", "second"].map(|it| format!("http://{address}/{it}"))).unwrap();
         let before = id_of_next_thread();
         for _ in 0..50 {
             assert_eq!(client.get("/x").unwrap().body, b"1");

@@ -8,7 +8,7 @@ use cairn_seal::{Publication, Reader, ReaderKey, ReaderKeys};
 
 use crate::{
     Client, Error, Fault, Height, PaymentError, PublicKey, Result, SealingError, SigningKey,
-    TransactionId, Wait, erased::erased_in, sending::signed_transaction,
+    TransactionId, Wait, erased::erased_in, sending::signed_transaction, writes::RequestEnd,
 };
 
 /// The time of one validator for its word on a rotation.
@@ -79,20 +79,22 @@ impl Client {
         self.first_shard().check_writable()?;
         let (_, next) = self.first_shard().entries(reader.public())?;
         let key = ReaderKeys::generate_in(file).map_err(SealingError::File)?;
-        self.publish_at(&next, key, reader)
+        self.publish_at(&next, key, reader, None)
     }
 
     /// Publishes a key whose secret the caller keeps, unless the reader has one that is neither pruned nor erased.
-    /// Returns the reader's newest key, which may be another.
+    /// Returns the reader's newest key, which may be another. Nothing is signed after `end` has come.
+    #[doc(hidden)]
     pub fn publish_first_reader_key(
         &self,
         reader: &SigningKey,
         key: ReaderKey,
+        end: &RequestEnd,
     ) -> Result<PublishedKey> {
         let (entries, next) = self.first_shard().entries(reader.public())?;
         match entries.last() {
             Some(Entry::Key(current)) => Ok(*current),
-            Some(_) | None => self.publish_at(&next, key, reader),
+            Some(_) | None => self.publish_at(&next, key, reader, Some(end)),
         }
     }
 
@@ -101,8 +103,10 @@ impl Client {
         place: &Publication,
         key: ReaderKey,
         reader: &SigningKey,
+        end: Option<&RequestEnd>,
     ) -> Result<PublishedKey> {
         self.first_shard().check_writable()?;
+        RequestEnd::check(end)?;
         let statement = place.sign(key, reader).ok_or(PaymentError::SignatureMissing)?;
         let statement = self.first_shard().send(&statement, Wait::Committed)?.id;
         Ok(PublishedKey { key, number: place.number, statement })

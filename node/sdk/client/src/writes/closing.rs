@@ -5,7 +5,7 @@
 //! has. The state keeps that mark after an erasure and after pruning. An attestation needs no class.
 
 use super::{
-    NamedRequest, SIGNED_FOR_MS, Term, WriteRequest,
+    NamedRequest, RequestEnd, SIGNED_FOR_MS, Term, WriteRequest,
     repetition::uses::{KeyUse, unconfirmed},
 };
 use crate::{
@@ -28,11 +28,16 @@ pub enum FinalKey {
 }
 
 /// Closes the key of a name on each shard of a ledger, unless a write has it. Two of several validators confirm the result.
-/// The call can be repeated.
+/// The call can be repeated. Nothing is signed after `end` has come.
 ///
 /// # Errors
 /// Some shards may have the closing then, and the others can still get the write.
-pub fn close_key(shards: &[Client], name: &NamedRequest, payer: &SigningKey) -> Result<FinalKey> {
+pub fn close_key(
+    shards: &[Client],
+    name: &NamedRequest,
+    payer: &SigningKey,
+    end: Option<&RequestEnd>,
+) -> Result<FinalKey> {
     let mut open = Vec::new();
     let mut first_error = None;
     for shard in shards {
@@ -47,7 +52,7 @@ pub fn close_key(shards: &[Client], name: &NamedRequest, payer: &SigningKey) -> 
         return Err(error);
     }
     for shard in open {
-        let sent = shard.send_closing(name, payer);
+        let sent = shard.send_closing(name, payer, end);
         // The write, or another closing, may have come first.
         match (shard.final_key(name, payer), sent) {
             (Ok(Some(FinalKey::Closed)), _) => {}
@@ -83,7 +88,9 @@ pub fn after_closing(
         for shard in shards {
             is_begun = is_begun || shard.final_key(name, step.payer())? == Some(FinalKey::Closed);
         }
-        if is_begun && close_key(shards, name, step.payer())? == FinalKey::Closed {
+        if is_begun
+            && close_key(shards, name, step.payer(), request.end.as_ref())? == FinalKey::Closed
+        {
             return outcome;
         }
     }
@@ -123,7 +130,12 @@ impl Client {
         Ok(None)
     }
 
-    fn send_closing(&self, name: &NamedRequest, payer: &SigningKey) -> Result<()> {
+    fn send_closing(
+        &self,
+        name: &NamedRequest,
+        payer: &SigningKey,
+        end: Option<&RequestEnd>,
+    ) -> Result<()> {
         let statement = Create::new(CLOSING_DATA).about(Subject::Key(payer.public()));
         let spellings = name.wanted_keys(payer.public()).map(|wanted| wanted.key);
         let mut members = Vec::new();
@@ -138,6 +150,7 @@ impl Client {
         }
         let mut group =
             self.bind(&members, self.ledger_time_ms()?.saturating_add(SIGNED_FOR_MS))?;
+        RequestEnd::check(end)?;
         group.try_sign(&[payer])?;
         let signed = group.signed()?;
         until_decided(self, &signed[0], || self.send_group(&signed, Wait::Committed)).map(drop)

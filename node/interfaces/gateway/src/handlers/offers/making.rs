@@ -37,7 +37,7 @@ struct Ask<'a> {
 pub(crate) fn make(call: &Call<'_>) -> Answer {
     let mut list = permitted_list(call)?;
     call.request.add_debt(list.elements.len() + call.body.objects(ASKS).len() - 1);
-    list.elements.iter().for_each(|element| log::begun(&element.call));
+    list.log_begun();
     let answer = offer(&mut list);
     list.elements.iter().for_each(|element| log::ended(&element.call, answer.as_ref()));
     answer
