@@ -81,7 +81,7 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
             most: ROWS,
             ..Selection::all(rows, height)
         };
-        apply_types(reader.query(), &mut selection, height)?;
+        apply_types(reader.query(), &reader.api.search, &mut selection, height)?;
         let title = match rows {
             Rows::Assets => "Assets",
             Rows::Revisions => "Revisions",

@@ -119,8 +119,9 @@ impl Table {
             }
             table.doubts.push(mismatch.words);
         }
-        let (_, class) = classes::version(reader, &table.class, None)?;
-        Ok(match find_contradiction(reader.query(), &selection, Some(class), reader.height)? {
+        let (version, class) = classes::version(reader, &table.class, None)?;
+        let (search, class) = (&reader.api.search, Some((&version, class)));
+        Ok(match find_contradiction(reader.query(), search, &selection, class, reader.height)? {
             Some(contradiction) => {
                 let refusal = Some(data::visible(&format!("{}.", contradiction.why)));
                 Self { condition: given, refusal, ..table }

@@ -328,15 +328,19 @@ impl Selection {
         }
     }
 
-    /// Fails if the answer may lack rows. Erased data is gone, and a ledger with retention always has some. So it
-    /// stops only a certified answer, which is taken as a proof that nothing else has matched.
+    /// Fails if the answer may lack rows, and the caller has not allowed that.
     fn check_unseen(&self, unseen: Unseen, client: &Client) -> Result<(), Failure> {
-        let is_only_erased = unseen == Unseen::new(true, false, false);
-        let is_allowed = self.allow_partial || is_only_erased && !client.library().is_certified();
-        match unseen.warning().filter(|_| !is_allowed) {
-            Some(why) => Err(partial(&why)),
-            None => Ok(()),
+        let fails = unseen.needs_consent(client.library().is_certified()) && !self.allow_partial;
+        if fails { Err(self.partial(unseen)) } else { Ok(()) }
+    }
+
+    fn partial(&self, unseen: Unseen) -> Failure {
+        let mut why = unseen.warning().unwrap_or_default();
+        if unseen.malformed {
+            why += ". A malformed value is compared with a time and is none, or is a number in quotes";
         }
+        let how = if self.class.is_some() { "by a further condition" } else { "as with --class" };
+        Failure::general(format!("{why}. Select fewer rows, {how}, or pass --allow-partial"))
     }
 
     /// A count as text. A second line says that it may lack rows, unless the caller has accepted that.
@@ -483,8 +487,11 @@ fn select_on(
     match (pages.unseen().warning(), output) {
         (Some(why), Output::Table) => rows.say_incomplete(&why)?,
         // JSON has only its rows to say it.
-        (Some(why), _) if !has_marked_row.get() && !selection.allow_partial => {
-            return Err(partial(&why));
+        _ if pages.unseen().needs_consent(true)
+            && !has_marked_row.get()
+            && !selection.allow_partial =>
+        {
+            return Err(selection.partial(pages.unseen()));
         }
         _ => note_unseen(pages.unseen()),
     }
@@ -494,10 +501,6 @@ fn select_on(
         note!("{why}");
     }
     Ok(())
-}
-
-fn partial(why: &str) -> Failure {
-    Failure::general(format!("{why}. Select fewer rows, as with --class, or pass --allow-partial"))
 }
 
 fn note_unseen(unseen: Unseen) {

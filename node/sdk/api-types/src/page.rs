@@ -43,21 +43,37 @@ pub struct Unseen {
     pub erased: bool,
     /// A field that the filter needs is sealed.
     pub sealed: bool,
-    /// A field that is declared as a time has another value, or a decimal string would match as a number and no class
+    /// A field that is compared with a time has another value, or a decimal string would match as a number and no class
     /// declares it as one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub malformed: bool,
+    /// They are stand-ins for events, and lack the time that the filter needs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stand_ins: bool,
 }
 
 impl Unseen {
     #[doc(hidden)]
     pub fn new(erased: bool, sealed: bool, malformed: bool) -> Self {
-        Self { erased, sealed, malformed }
+        Self { erased, sealed, malformed, stand_ins: false }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_stand_ins(self, stand_ins: bool) -> Self {
+        Self { stand_ins, ..self }
+    }
+
+    /// Whether a caller must have allowed a partial answer. Erased data is gone, and a ledger with retention always has
+    /// some. So it stops only a proof, which says that nothing else has matched. Stand-ins are only reported.
+    #[doc(hidden)]
+    pub fn needs_consent(self, is_proof: bool) -> bool {
+        self.sealed || self.malformed || (self.erased && is_proof)
     }
 
     /// Whether there is such a row.
     pub fn is_any(self) -> bool {
-        self.erased || self.sealed || self.malformed
+        self.needs_consent(true) || self.stand_ins
     }
 
     pub(crate) fn is_none(&self) -> bool {
@@ -72,6 +88,7 @@ impl Unseen {
             self.sealed || other.sealed,
             self.malformed || other.malformed,
         )
+        .with_stand_ins(self.stand_ins || other.stand_ins)
     }
 
     /// The member `unseen` of an answer that may be a page or a count.
@@ -95,11 +112,15 @@ impl Unseen {
             [("erased", self.erased), ("sealed", self.sealed), ("malformed", self.malformed)];
         let causes =
             Vec::from_iter(causes.into_iter().filter_map(|(name, has)| has.then_some(name)));
-        causes.first()?;
-        let cause = causes.join(" or ");
-        Some(format!(
-            "this answer may be incomplete: the filter could not see some rows, whose fields are {cause}"
-        ))
+        let rows = format!("some rows, whose fields are {}", causes.join(" or "));
+        let stand_ins = "the time of some stand-ins for events, which `metadata.stand_in.events > 0` finds";
+        let unseen = match (causes.is_empty(), self.stand_ins) {
+            (true, false) => return None,
+            (true, true) => stand_ins.to_owned(),
+            (false, false) => rows,
+            (false, true) => format!("{rows}, nor {stand_ins}"),
+        };
+        Some(format!("this answer may be incomplete: the filter could not see {unseen}"))
     }
 }
 

@@ -81,11 +81,10 @@ impl Query {
         self
     }
 
-    /// Erased data is gone, and a ledger with retention always has some. So it stops only a certified answer, which is
-    /// taken as a proof that nothing else has matched.
+    /// Fails if the answer may lack rows, and the query does not allow that.
     pub(crate) fn check_whole(&self, unseen: Unseen, client: &Client) -> Result<()> {
-        let is_gone = unseen == Unseen::new(true, false, false) && !client.is_certified();
-        let is_whole = !unseen.is_any() || is_gone || self.value(ALLOW_PARTIAL).is_some();
+        let is_whole =
+            !unseen.needs_consent(client.is_certified()) || self.value(ALLOW_PARTIAL).is_some();
         if is_whole { Ok(()) } else { Err(TermsError::Partial(unseen).into()) }
     }
 

@@ -55,7 +55,7 @@ pub(crate) use self::{
     unseen::{ERASED_MARKER, SEALED_MARKER, UnseenFilters},
 };
 pub use self::{
-    contradictions::Contradiction,
+    contradictions::{ClassSchemas, Contradiction},
     path::Path,
     times::{begins_like, sorts_as_date},
 };
@@ -69,6 +69,9 @@ pub const COMPARISONS_MAX: usize = 32;
 pub const NESTING_MAX: usize = 16;
 /// Maximum length of strings for `<`, `<=`, `>`, `>=` and `^=`, in bytes.
 pub const ORDER_BYTES_MAX: usize = 200;
+
+/// The member of the metadata by which a gateway marks a stand-in for events: `docs/reference/gateway.md#stand-ins`.
+const STAND_IN: &str = "stand_in";
 
 // The index cuts long strings between two characters, and a character has up to four bytes. With this margin, a cut
 // string is still longer than any literal of a range or of `^=`, so the part that is cut off never decides those.

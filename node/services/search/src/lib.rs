@@ -39,7 +39,7 @@ mod transaction;
 mod words;
 
 pub use filter::{
-    COMPARISONS_MAX, Contradiction, FILTER_BYTES_MAX, Filter, FilterError, NESTING_MAX,
+    COMPARISONS_MAX, ClassSchemas, Contradiction, FILTER_BYTES_MAX, Filter, FilterError, NESTING_MAX,
     ORDER_BYTES_MAX, Path, begins_like, sorts_as_date,
 };
 use filter::{Condition, UnseenFilters};
@@ -295,7 +295,30 @@ impl Search {
             read.erased || finds_any(filters.erased)?,
             read.sealed || finds_any(filters.sealed)?,
             read.malformed || finds_any(filters.malformed)?,
-        ))
+        )
+        .with_stand_ins(read.stand_ins || filters.stand_ins.map_or(Ok(false), finds_any)?))
+    }
+
+    /// Whether a row of the selected class has what its schemas seem to exclude. They do not check `{"a.b": 1}` by what
+    /// they say about `{"a": {"b": 1}}`, and a filter finds both. Blocks the thread.
+    pub fn refutes(
+        &self,
+        contradiction: &Contradiction,
+        selection: &Selection,
+    ) -> Result<bool, SearchError> {
+        let Some(condition) = contradiction.refutation.clone() else { return Ok(false) };
+        let labels = selection.labels.iter().filter(|label| matches!(label, Label::Class(_)));
+        let whole_class = Selection {
+            labels: labels.cloned().collect(),
+            owner: selection.owner,
+            asset: selection.asset,
+            ..Selection::all(selection.rows, selection.as_of)
+        };
+        match self.find_first_row(Filter { condition }, &whole_class) {
+            Ok(page) => Ok(!page.rows.is_empty()),
+            Err(SearchError::TooMuch(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     /// Advice for a selection with a path such as `asset.data.colour`, if only `asset.colour` exists. Users copy the

@@ -8,7 +8,7 @@ use cairn_ledger::{
     transaction::{self, Declaration, Parsed},
 };
 use cairn_query::{Query, StoreError, carried::new_classes, unreadable};
-use cairn_search::{Contradiction, Label, Row, Rows, Selection, SortBy};
+use cairn_search::{ClassSchemas, Contradiction, Label, Row, Rows, Search, Selection, SortBy};
 
 use super::{
     assets::asset_created_at,
@@ -103,6 +103,7 @@ pub fn parsed_at(query: &Query, place: Place) -> Result<Parsed, StoreError> {
 /// [`ApiError::Value`] for a field or a literal that contradicts the class.
 pub fn apply_types(
     query: &Query,
+    search: &Search,
     selection: &mut Selection,
     as_of: Height,
 ) -> Result<(), ApiError> {
@@ -119,32 +120,43 @@ pub fn apply_types(
         (None, None) => None,
     };
     // The registry keeps only classes that the rules have parsed, so `parse` is not expected to fail.
-    let class = class.and_then(|class| class.parse().ok());
-    selection.apply_types(class.as_ref());
-    match find_contradiction(query, selection, class, as_of)? {
-        Some(Contradiction { parameter, why }) => {
+    let class = class.as_ref().and_then(|version| Some((version, version.parse().ok()?)));
+    selection.apply_types(class.as_ref().map(|(_, class)| class));
+    match find_contradiction(query, search, selection, class, as_of)? {
+        Some(Contradiction { parameter, why, .. }) => {
             Err(ApiError::Value { name: parameter, wanted: why })
         }
         None => Ok(()),
     }
 }
 
-/// Checks a selection that has the types of `class`. Other versions of the class are read only if that one does not fit.
+/// Checks a selection that has the types of `class`. Other versions of the class, and then its rows, are read only if
+/// that one does not fit.
 pub fn find_contradiction(
     query: &Query,
+    search: &Search,
     selection: &Selection,
-    class: Option<Class>,
+    class: Option<(&ClassVersion, Class)>,
     as_of: Height,
-) -> Result<Option<Contradiction>, StoreError> {
-    let mut versions = Vec::from_iter(class);
-    let Err(contradiction) = selection.check_against(&versions) else { return Ok(None) };
-    let Some(name) = versions.first().map(|class| class.name.clone()) else {
-        return Ok(Some(contradiction));
-    };
-    let current = query.class(&name, None, as_of)?.map_or(0, |class| class.version);
-    for number in (1..=current).rev().take(VERSIONS_MAX) {
-        let version = query.class(&name, Some(number), as_of)?;
-        versions.extend(version.and_then(|version| version.parse().ok()));
+) -> Result<Option<Contradiction>, ApiError> {
+    let schemas = |version: &ClassVersion, class| ClassSchemas::new(class, version.definition.get());
+    let name = class.as_ref().map(|(version, _)| version.name.clone());
+    let mut versions = Vec::from_iter(class.map(|(version, class)| schemas(version, class)));
+    if selection.contradictions(&versions).is_empty() {
+        return Ok(None);
     }
-    Ok(selection.check_against(&versions).err())
+    if let Some(name) = name {
+        let current = query.class(&name, None, as_of)?.map_or(0, |class| class.version);
+        for number in (1..=current).rev().take(VERSIONS_MAX) {
+            let version = query.class(&name, Some(number), as_of)?;
+            versions.extend(version.and_then(|it| Some(schemas(&it, it.parse().ok()?))));
+        }
+    }
+    let selection = Selection { as_of, ..selection.clone() };
+    for contradiction in selection.contradictions(&versions) {
+        if !search.refutes(&contradiction, &selection)? {
+            return Ok(Some(contradiction));
+        }
+    }
+    Ok(None)
 }

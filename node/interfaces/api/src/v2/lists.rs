@@ -167,7 +167,7 @@ impl List {
         let narrow = self.narrow;
         let searching = tokio::task::spawn_blocking(move || {
             let _scope = ReadScope::enter();
-            let mut selection = criteria.resolve(&api.query, height)?;
+            let mut selection = criteria.resolve(&api.query, &api.search, height)?;
             narrow(&api.query, &mut selection)?;
             // A path such as `asset.data.colour` for `asset.colour` is an error with advice, so that the mistake does
             // not look like an empty list.

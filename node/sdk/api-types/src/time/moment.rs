@@ -1,5 +1,7 @@
 //! Reads days and instants.
 
+use std::borrow::Cow;
+
 use jiff::{
     Timestamp,
     civil::{Date, DateTime},
@@ -48,7 +50,8 @@ impl ExactMoment {
             let ns = ms.ok_or(TimeError::NoTime)? * MILLISECOND_NS;
             return Ok(Self { first_ns: ns, last_ns: ns, zone: Some(Zone::UTC) });
         }
-        let pieces = Pieces::parse(text).map_err(|_| TimeError::NoTime)?;
+        let text = with_attached_offset(text);
+        let pieces = Pieces::parse(&*text).map_err(|_| TimeError::NoTime)?;
         let zone = zone_of(&pieces)?;
         let written = pieces.date();
         let rules = zone.unwrap_or(default).rules();
@@ -82,6 +85,27 @@ impl Moment {
     pub fn deadline_ms(self) -> u64 {
         if self.is_day { (self.last_ms + 1).min(LAST_MS) } else { self.first_ms }
     }
+}
+
+/// Logs have a space before the zone: `+0000` or `UTC` from Ruby and Fluentd, and `+0100 CET m=+0.25` from Go. An
+/// abbreviation can mean several zones, so it counts for nothing beside an offset, and is no zone without one.
+fn with_attached_offset(text: &str) -> Cow<'_, str> {
+    const DAY_AND_SEPARATOR: usize = "2026-12-31 ".len();
+    let Some((clock, zone)) = text.get(DAY_AND_SEPARATOR..).and_then(|it| it.split_once(' '))
+    else {
+        return text.into();
+    };
+    let is_offset = |word: &str| word.starts_with(['+', '-']);
+    let is_abbreviation =
+        |word: &str| is_offset(word) || word.bytes().all(|byte| byte.is_ascii_alphabetic());
+    let zone = zone.split_once(" m=").map_or(zone, |(zone, _monotonic)| zone);
+    let offset = match zone.split_once(' ') {
+        None if ["Z", "UTC", "GMT"].contains(&zone) => "Z",
+        None if is_offset(zone) => zone,
+        Some((offset, name)) if is_offset(offset) && is_abbreviation(name) => offset,
+        _ => return text.into(),
+    };
+    format!("{}{offset}", &text[..DAY_AND_SEPARATOR + clock.len()]).into()
 }
 
 fn valid<T>(result: Result<T, jiff::Error>) -> Result<T, TimeError> {

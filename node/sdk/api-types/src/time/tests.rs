@@ -29,6 +29,30 @@ fn times_agree_with_the_vectors() {
 }
 
 #[test]
+fn a_zone_may_follow_a_space_as_in_logs() {
+    let ms = |text| Moment::parse(text, "+05:00".parse().unwrap()).ok().map(|it| it.first_ms);
+    for text in [
+        "2027-01-04 09:30:00 +0000",
+        "2027-01-04 09:30:00 UTC",
+        "2027-01-04T10:30 +01:00",
+        "2027-01-04 04:30:00.000000001 -0500 EST",
+        "2027-01-04 06:30:00 -0300 -03 m=+0.000012",
+    ] {
+        assert_eq!(ms(text), Some(1_799_055_000_000), "{text}");
+    }
+    for text in [
+        "2027-01-04 09:30:00 CST",
+        "2027-01-04T10:00:00 01:00",
+        "2027-01-04 09:30:00Z +0100",
+        "2027-01-04 09:30:00 +0000 user is bob",
+        "2027-01-04 +0100",
+        "2027-01-04é UTC",
+    ] {
+        assert_eq!(ms(text), None, "{text}");
+    }
+}
+
+#[test]
 fn periods_agree_with_the_vectors() {
     for (text, case) in cases("periods") {
         let ms = period_ms(&text).expect(&text);

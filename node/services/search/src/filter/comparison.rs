@@ -29,14 +29,12 @@ pub(crate) enum Comparison {
         /// The nearest double, which is all that the index has of a decimal.
         nearest: f64,
     },
-    /// Compares strings that are times.
+    /// Compares strings that are times. It holds for no other value.
     Time {
         /// `None` for `=`.
         inequality: Option<Inequality>,
         /// Nanoseconds since 1970.
         nanos: i128,
-        /// The comparison for all other values.
-        otherwise: Box<Comparison>,
     },
 }
 
@@ -133,11 +131,11 @@ impl Comparison {
                     None => exact == *number,
                 }
             }
-            Self::Time { inequality, nanos, otherwise } => {
+            Self::Time { inequality, nanos } => {
                 match (value.as_str().and_then(times::nanos_of), inequality) {
                     (Some(time), Some(inequality)) => inequality.holds(&time, nanos),
                     (Some(time), None) => time == *nanos,
-                    (None, _) => otherwise.holds(value),
+                    (None, _) => false,
                 }
             }
         }

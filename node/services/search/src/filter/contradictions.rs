@@ -3,52 +3,77 @@
 //! A row keeps the schema under which it was written, so a field can have the values that any version of the class
 //! allows. Its format is that of the version by which [`Selection::apply_types`] has read the literals.
 
+mod schemas;
+
 use cairn_api_types::time::TimeError;
 use cairn_ledger::{
-    class::{Class, Declared, ValueKind},
+    class::{Declared, ValueKind},
     json::{self, Strictness, Value},
 };
 
-use super::{Comparison, Condition, Limit, Path, Scalar, sorts_as_date, times};
+pub use self::schemas::ClassSchemas;
+use super::{Comparison, Condition, Limit, Path, Root, STAND_IN, Scalar, sorts_as_date, times};
 use crate::{Selection, SortBy};
 
-/// A field or a literal of a query that cannot be meant as it is written.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+/// The members of `metadata.stand_in`, with the kind of each.
+const STAND_IN_MEMBERS: [(&str, ValueKind); 8] = [
+    ("bytes", ValueKind::Number),
+    ("class", ValueKind::String),
+    ("code", ValueKind::String),
+    ("estimated", ValueKind::Boolean),
+    ("events", ValueKind::Number),
+    ("hash", ValueKind::String),
+    ("original", ValueKind::Object),
+    ("placeholders", ValueKind::String),
+];
+
+/// A field or a literal of a query that cannot be meant as it is written, unless [`crate::Search::refutes`] that.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{parameter}: {why}")]
 pub struct Contradiction {
     /// `filter` or `sort`.
     pub parameter: &'static str,
     /// The cause and the remedy.
     pub why: String,
+    /// What a row would have to match to show that the query can be meant.
+    pub(crate) refutation: Option<Condition>,
 }
 
 impl Selection {
     /// Checks filter and order after [`Selection::apply_types`]. `versions` has the class of that call, followed by other
     /// versions of it. It is empty for a selection without a class.
-    ///
-    /// # Errors
-    /// The first contradiction.
-    pub fn check_against(&self, versions: &[Class]) -> Result<(), Contradiction> {
+    pub fn contradictions(&self, versions: &[ClassSchemas]) -> Vec<Contradiction> {
         let mut tests = Vec::new();
         if let Some(filter) = &self.filter {
             filter.condition.collect_tests(&mut tests);
         }
-        let check = |test: &Test<'_>| match test.comparison {
-            Some(comparison) => check_comparison(test.path, comparison, versions),
-            None => declared_in(versions, test.path, None).map(drop),
+        let has_valid_twin = |test: &Test<'_>| {
+            tests.iter().any(|other| test.is_twin_of(other) && other.check(versions).is_ok())
         };
-        for test in &tests {
-            if let Err(why) = check(test)
-                && !tests.iter().any(|other| test.is_twin_of(other) && check(other).is_ok())
-            {
-                return Err(Contradiction { parameter: "filter", why });
-            }
+        let checked = tests.iter().filter(|test| !has_valid_twin(test));
+        let mut found = Vec::from_iter(checked.filter_map(|test| test.check(versions).err()));
+        if let SortBy::Field(path) = &self.sort
+            && let Err(contradiction) = (Test { path, comparison: None }).check(versions)
+        {
+            found.push(Contradiction { parameter: "sort", ..contradiction });
         }
-        if let SortBy::Field(path) = &self.sort {
-            declared_in(versions, path, None)
-                .map_err(|why| Contradiction { parameter: "sort", why })?;
-        }
-        Ok(())
+        found
+    }
+}
+
+impl Contradiction {
+    fn of_field(path: &Path, why: String) -> Self {
+        Self { parameter: "filter", why, refutation: Some(Condition::Exists(path.clone())) }
+    }
+
+    fn of_value(path: &Path, comparison: &Comparison, why: String) -> Self {
+        let refutation = Some(Condition::Compare(path.clone(), comparison.clone()));
+        Self { parameter: "filter", why, refutation }
+    }
+
+    /// A literal that is no time, date or decimal would match some rows as a text, so no row refutes this.
+    fn of_literal(why: String) -> Self {
+        Self { parameter: "filter", why, refutation: None }
     }
 }
 
@@ -59,6 +84,19 @@ struct Test<'c> {
 }
 
 impl Test<'_> {
+    fn check(&self, versions: &[ClassSchemas]) -> Result<(), Contradiction> {
+        let Self { path, comparison } = *self;
+        let declared = declared_in(versions, path, None)?;
+        if declared == Declared::ANY {
+            check_stand_in(path, comparison)?;
+        }
+        if let Some(outer) = schemas::single_value_above(versions, path) {
+            let why = format!("by the schema of the class, {outer} has no fields: compare it itself");
+            return Err(Contradiction::of_field(path, why));
+        }
+        comparison.map_or(Ok(()), |comparison| check_comparison(path, comparison, versions))
+    }
+
     /// Whether the two are like `a = 17` and `a = "17"`. A caller who does not know the type of a field asks for both.
     fn is_twin_of(&self, other: &Self) -> bool {
         let quotes = |quoted: &Self, bare: &Self| match (quoted.comparison, bare.comparison) {
@@ -92,31 +130,69 @@ impl Condition {
 
 /// What the versions of a class say about a field, and about `value` in it. Fails if they all forbid the field.
 fn declared_in(
-    versions: &[Class],
+    versions: &[ClassSchemas],
     path: &Path,
     value: Option<&Value<'_>>,
-) -> Result<Declared, String> {
-    let each: Option<Vec<Declared>> =
-        versions.iter().map(|class| path.declared_in(class, value)).collect();
-    let Some(each) = each else {
-        return Err(format!("the schema is too complex to find {path} in it: leave out the class"));
+) -> Result<Declared, Contradiction> {
+    let Some(declared) = schemas::declared(versions, path, value) else {
+        let why = format!("the schema is too complex to find {path} in it: leave out the class");
+        return Err(Contradiction::of_literal(why));
     };
-    let declared = each.into_iter().reduce(Declared::widened_by).unwrap_or(Declared::ANY);
     if declared.is_forbidden() {
         let advice = match path.without_data() {
             Some(shorter) => format!("a path names a field without `data`, so write {shorter}"),
             None => "correct its name, in which case matters".to_owned(),
         };
-        return Err(format!("the schema of the class allows no field {path}: {advice}"));
+        let why = format!("the schema of the class allows no field {path}: {advice}");
+        return Err(Contradiction::of_field(path, why));
     }
     Ok(declared)
+}
+
+/// Checks a field within `metadata.stand_in`, which gateways write and no class declares.
+fn check_stand_in(path: &Path, comparison: Option<&Comparison>) -> Result<(), Contradiction> {
+    let parts = path.parts();
+    let [STAND_IN, name, within @ ..] = &parts[..] else { return Ok(()) };
+    if path.root != Root::Metadata || path.is_reserved() {
+        return Ok(());
+    }
+    let kind = STAND_IN_MEMBERS.iter().find(|(own, _)| own == name).map(|(_, kind)| *kind);
+    let Some(kind) = kind.filter(|kind| *kind == ValueKind::Object || within.is_empty()) else {
+        let names = STAND_IN_MEMBERS.map(|(name, _)| name).join(", ");
+        let why = format!("a stand-in has no field {path}: choose one of {names}");
+        return Err(Contradiction::of_field(path, why));
+    };
+    let Some(comparison) = comparison.filter(|it| kind_of(it) != kind) else { return Ok(()) };
+    let remedy = match kind {
+        ValueKind::Number => "a number: write one, without quotes",
+        ValueKind::Boolean => "true or missing: use `exists`",
+        ValueKind::String => "a text: put the value in quotes",
+        _ => return Ok(()),
+    };
+    Err(Contradiction::of_value(path, comparison, format!("in a stand-in, {path} is {remedy}")))
+}
+
+/// The kind of its literal.
+fn kind_of(comparison: &Comparison) -> ValueKind {
+    match comparison {
+        Comparison::Equals(Scalar::Null) => ValueKind::Null,
+        Comparison::Equals(Scalar::Bool(_)) => ValueKind::Boolean,
+        Comparison::Equals(Scalar::Number(_))
+        | Comparison::Range(_, Limit::Number(_))
+        | Comparison::Long { .. }
+        | Comparison::Decimal { .. } => ValueKind::Number,
+        Comparison::Equals(Scalar::Text(_))
+        | Comparison::Range(_, Limit::Text(_))
+        | Comparison::Time { .. }
+        | Comparison::StartsWith(_) => ValueKind::String,
+    }
 }
 
 fn check_comparison(
     path: &Path,
     comparison: &Comparison,
-    versions: &[Class],
-) -> Result<(), String> {
+    versions: &[ClassSchemas],
+) -> Result<(), Contradiction> {
     let digits;
     let value = match comparison {
         Comparison::Equals(Scalar::Text(text)) => Some(Value::String(text.as_str().into())),
@@ -127,15 +203,10 @@ fn check_comparison(
         _ => None,
     };
     let declared = declared_in(versions, path, value.as_ref())?;
+    let has_format = declared.is_decimal || declared.is_time || declared.is_date;
     let is_range = matches!(comparison, Comparison::Range(..));
     let kind = match comparison {
         Comparison::Decimal { .. } => return Ok(()),
-        Comparison::Time { .. } | Comparison::StartsWith(_) => ValueKind::String,
-        Comparison::Equals(Scalar::Null) => ValueKind::Null,
-        Comparison::Equals(Scalar::Bool(_)) => ValueKind::Boolean,
-        Comparison::Equals(Scalar::Number(_))
-        | Comparison::Range(_, Limit::Number(_))
-        | Comparison::Long { .. } => ValueKind::Number,
         Comparison::Equals(Scalar::Text(text)) | Comparison::Range(_, Limit::Text(text)) => {
             let is_whole = is_range || text.len() >= "2027-01-31".len();
             // The empty text cannot be misread, and is the usual test for an empty cell.
@@ -144,28 +215,41 @@ fn check_comparison(
             }
             // A field that has a format only in some rows can equal a word in the others.
             let is_word = !is_range && !text.starts_with(|c: char| c.is_ascii_digit());
-            if (declared.is_decimal || declared.is_time || declared.is_date) && !is_word {
-                return Err(wrong_type(path, comparison, declared));
+            if has_format && !is_word {
+                return Err(Contradiction::of_literal(wrong_type(path, comparison, declared)));
             }
             // Without a class too, a bound with a zone is meant as a time.
             if let Some(Err(error)) = times::literal_of(comparison)
                 && is_range
                 && error != TimeError::NoTime
             {
-                return Err(no_time(path, &error));
+                return Err(Contradiction::of_literal(no_time(path, &error)));
             }
             ValueKind::FreeText
         }
+        other => kind_of(other),
     };
-    if !declared.allows(kind) {
-        return Err(wrong_type(path, comparison, declared));
+    if !declared.allows(kind) && has_format {
+        return Err(Contradiction::of_literal(wrong_type(path, comparison, declared)));
     }
-    if !declared.allows_value {
-        return Err(format!(
+    let why = match comparison {
+        _ if !declared.allows(kind) => wrong_type(path, comparison, declared),
+        _ if !declared.allows_value => format!(
             "the schema of the class does not allow this value in {path}: choose one of its `enum` or `const`"
-        ));
-    }
-    Ok(())
+        ),
+        Comparison::StartsWith(start) if !schemas::can_begin_with(versions, path, start) => {
+            format!(
+                "the schema of the class allows no value in {path} that begins so: see its `enum` or `const`, in which case matters"
+            )
+        }
+        Comparison::Equals(Scalar::Number(number))
+            if number.fract() != 0.0 && schemas::has_only_integers(versions, path) =>
+        {
+            format!("by the schema of the class, {path} has whole numbers: write one, or use < or >")
+        }
+        _ => return Ok(()),
+    };
+    Err(Contradiction::of_value(path, comparison, why))
 }
 
 fn no_time(path: &Path, error: &TimeError) -> String {

@@ -127,21 +127,28 @@ fn paths_are_read_and_written() {
     assert!(Path::parse("asset.").is_err());
 }
 
-fn class_with(data_schema: &str) -> Class {
+fn class_with(data_schema: &str) -> String {
     let issuer = cairn_store::testing::key(1).public();
-    let class = format!(
+    format!(
         r#"{{"name":"a","version":1,"administrators":[],"issuers":["{issuer}"],"data_schema":{data_schema}}}"#
-    );
-    Class::parse(class.as_bytes()).unwrap()
+    )
 }
 
-/// A filter with the types of the first version, or why it is refused.
-fn typed(text: &str, versions: &[Class]) -> Result<Filter, String> {
+/// A filter with the types of the first version, and its contradictions.
+fn checked(text: &str, versions: &[String]) -> (Filter, Vec<Contradiction>) {
+    let parse = |version: &String| Class::parse(version.as_bytes()).unwrap();
     let all = crate::Selection::all(crate::Rows::Assets, cairn_ledger::ids::Height(0));
     let mut selection = crate::Selection { filter: Some(Filter::parse(text).unwrap()), ..all };
-    selection.apply_types(versions.first());
-    selection.check_against(versions).map_err(|contradiction| contradiction.why)?;
-    Ok(selection.filter.unwrap())
+    selection.apply_types(versions.first().map(parse).as_ref());
+    let versions = Vec::from_iter(versions.iter().map(|it| ClassSchemas::new(parse(it), it)));
+    let contradictions = selection.contradictions(&versions);
+    (selection.filter.unwrap(), contradictions)
+}
+
+/// That filter, or why it is refused.
+fn typed(text: &str, versions: &[String]) -> Result<Filter, String> {
+    let (filter, contradictions) = checked(text, versions);
+    contradictions.into_iter().next().map_or(Ok(filter), |contradiction| Err(contradiction.why))
 }
 
 fn with_row<T>(data: &str, read: impl FnOnce(&RowContent<'_>) -> T) -> T {
@@ -172,7 +179,8 @@ fn a_declared_time_takes_the_shared_forms_and_no_others() {
         (r#">= 1799049600"#,                       None),
         (r#">= "2027-01-04T09:00[Nowhere/Land]""#, None),
         (r#">= "2027-03-28T02:30[Europe/Paris]""#, None),
-        (r#">= "2027-01-04 09:00:00 UTC""#,        None),
+        (r#">= "2027-01-04 09:00:00 UTC""#,        Some(2)),
+        (r#">= "2027-01-04 09:00:00 CST""#,        None),
         (r#"< "2027-1-4""#,                        None),
         (r#"= "04.01.2027""#,                      None),
         (r#">= "2027/01/01""#,                     None),
@@ -247,6 +255,90 @@ fn a_field_or_a_literal_that_contradicts_the_class_is_refused() {
     let versions = [class, earlier];
     assert!(typed(r#"asset.km = "17" and asset.colour = "red""#, &versions).is_ok());
     assert!(typed("asset.no = 17", &versions).is_err());
+}
+
+const OPEN_SCHEMA: &str = r#"{"properties":{"seq":{"type":"integer"},"kg":{"type":["integer","number"]},
+    "action":{"enum":["login","logout"]},"level":{"const":"Low"},"log":{"type":"string"},"log.level":{},
+    "labels":{"additionalProperties":{"type":"string"}},"http.codes":{"items":{"type":"integer"}},
+    "user":{"properties":{"role":{"enum":["a"]},"since":{"format":"date-time"}}}}}"#;
+
+#[test]
+fn a_class_that_allows_other_fields_refuses_contradictions_too() {
+    #[rustfmt::skip]
+    let table = [
+        (r#"asset.seq = 1.0 or asset.seq > 1.5 or asset.kg = 1.5"#,    ""),
+        (r#"asset.action ^= "logo" or asset.log ^= "Log""#,            ""),
+        (r#"asset.log.level = 1 or asset.labels."k8s.io/app" = "a""#,  ""),
+        (r#"asset.user.name = "bob" or asset.other.x = 1"#,            ""),
+        (r#"exists asset.seq."$cairn-sealed""#,                        ""),
+        (r#"metadata.stand_in.events > 0 or metadata.stand_in = 1"#,   ""),
+        (r#"metadata.stand_in.original.text ^= "x""#,                  ""),
+        (r#"asset.seq.x = 1"#,                  "asset.seq has no fields"),
+        (r#"exists asset.action.x.y"#,          "asset.action has no fields"),
+        (r#"asset.action ^= "Log""#,            "that begins so"),
+        (r#"asset.action ^= "Lo""#,             "that begins so"),
+        (r#"asset.seq = 1.5"#,                  "has whole numbers"),
+        (r#"asset.http.codes != 0.5"#,          "has whole numbers"),
+        (r#"metadata.stand_in.events > "0""#,   "is a number"),
+        (r#"metadata.stand_in.code = 1"#,       "is a text"),
+        (r#"metadata.stand_in.event > 0"#,      "a stand-in has no field"),
+    ];
+    for (text, cause) in table {
+        let why = typed(text, &[class_with(OPEN_SCHEMA)]).err().unwrap_or_default();
+        assert!(why.contains(cause) && why.is_empty() == cause.is_empty(), "{text}: {why}");
+    }
+    assert!(typed(r#"metadata.stand_in.events > "0""#, &[]).is_err());
+    let versions = [class_with(OPEN_SCHEMA), class_with("{}")];
+    assert!(typed(r#"asset.seq.x = 1 or asset.seq = 1.5 or asset.action ^= "L""#, &versions).is_ok());
+}
+
+#[test]
+fn a_row_with_the_value_refutes_a_contradiction_unless_the_literal_is_malformed() {
+    let row = r#"{"user.role":"root","seq.x":2,"user.since":"z"}"#;
+    #[rustfmt::skip]
+    let table = [
+        (r#"asset."user.role" = "root""#,     true),
+        (r#"asset.user.role != "root""#,      true),
+        (r#"asset.seq.x = 1"#,                true),
+        (r#"asset.user.role = "Root""#,       false),
+        (r#"asset.user.since > "yesterday""#, false),
+    ];
+    for (text, expected) in table {
+        let refutation = checked(text, &[class_with(OPEN_SCHEMA)]).1.remove(0).refutation;
+        let is_refuted = refutation.is_some_and(|it| with_row(row, |row| it.holds(row)));
+        assert_eq!(is_refuted, expected, "{text}");
+    }
+}
+
+#[test]
+fn only_a_time_is_compared_with_a_time_and_a_stand_in_without_one_is_reported_apart() {
+    const STAND_IN: &str = r#"{"stand_in":{"events":1}}"#;
+    // Whether the row matches, is malformed, or is an unseen stand-in.
+    #[rustfmt::skip]
+    let table = [
+        (r#"{"time":"2027-01-04 09:30:00 +0100"}"#, "null",   [true,  false, false]),
+        (r#"{"time":"2027-01-04 09:30:00 +0000"}"#, "null",   [false, false, false]),
+        (r#"{"time":"04/Jan/2027:09:30:00"}"#,      "null",   [false, true,  false]),
+        (r#"{"time":1799055000}"#,                  "null",   [false, true,  false]),
+        (r#"{"time":""}"#,                          "null",   [false, false, false]),
+        (r#"{"n":1}"#,                              "null",   [false, false, false]),
+        (r#"{"time":""}"#,                          STAND_IN, [false, false, true]),
+        (r#"{"time":"soon"}"#,                      STAND_IN, [false, false, true]),
+        (r#"{"n":1}"#,                              STAND_IN, [false, false, true]),
+        (r#"{"time":"2027-01-04T08:00:00Z"}"#,      STAND_IN, [true,  false, false]),
+    ];
+    for schema in ["{}", r#"{"properties":{"time":{"format":"date-time"}}}"#] {
+        let filter = typed(r#"asset.time <= "2027-01-04T09:00:00Z""#, &[class_with(schema)]).unwrap();
+        let unseen_filters = UnseenFilters::of(&filter).unwrap();
+        for (data, metadata, expected) in table {
+            let [asset, metadata] =
+                [data, metadata].map(|it| json::parse(it.as_bytes(), Strictness::Strict).unwrap());
+            let row = RowContent { asset: Some(&asset), metadata: Some(&metadata) };
+            let unseen = unseen_filters.judge(&row);
+            let found = [filter.holds(&row), unseen.malformed, unseen.stand_ins];
+            assert_eq!(found, expected, "{data} with {metadata:?} under {schema}");
+        }
+    }
 }
 
 #[test]

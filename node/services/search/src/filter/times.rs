@@ -27,19 +27,10 @@ pub(super) fn literal_of(comparison: &Comparison) -> Option<Result<ExactMoment, 
     Some(ExactMoment::parse(&text, Zone::UTC))
 }
 
-/// The comparison for the other values of a declared time. Only a time could satisfy it.
-fn no_other_value() -> Comparison {
-    Comparison::Equals(Scalar::Text("1970-01-01T00:00:00Z".to_owned()))
-}
-
-pub(super) fn is_of_declared_time(comparison: &Comparison) -> bool {
-    matches!(comparison, Comparison::Time { otherwise, .. } if **otherwise == no_other_value())
-}
-
 /// Whether a path of times has one.
 pub(super) fn is_time(path: &Path) -> Condition {
-    let (inequality, otherwise) = (Some(Inequality::Greater), Box::new(no_other_value()));
-    Condition::Compare(path.clone(), Comparison::Time { inequality, nanos: i128::MIN, otherwise })
+    let inequality = Some(Inequality::Greater);
+    Condition::Compare(path.clone(), Comparison::Time { inequality, nanos: i128::MIN })
 }
 
 /// A comparison as one of times. `None` unless the literal is a time. For a field that no class declares as a time, the
@@ -61,8 +52,7 @@ pub(super) fn compare(
         literal_of(comparison)?.ok().filter(|moment| is_declared || moment.zone.is_some())?;
     let against = |inequality, nanos| {
         let path = Path { strings: StringType::Time, ..path.clone() };
-        let otherwise = Box::new(if is_declared { no_other_value() } else { comparison.clone() });
-        Condition::Compare(path, Comparison::Time { inequality, nanos, otherwise })
+        Condition::Compare(path, Comparison::Time { inequality, nanos })
     };
     Some(match inequality {
         None if moment.is_day() => Condition::All(vec![

@@ -1,5 +1,6 @@
 //! Finds the rows that a filter cannot judge, because a field that it needs is erased, sealed or *malformed*.
-//! A malformed value is not the declared time, or is an undeclared decimal string that would match as a number.
+//! A malformed value is compared with a time and is none, or is an undeclared decimal string that would match as a
+//! number. A stand-in for events that lacks the time is a cause of its own, because an audit trail keeps it for ever.
 //!
 //! [`crate::transaction`] replaces such a value by an object with a *marker*. The rules allow no user data with the name
 //! of a marker. A comparison of a hidden value is unknown, and `and`, `or` and `not` follow Kleene's logic. So a row is
@@ -8,7 +9,7 @@
 use cairn_api_types::Unseen;
 
 use super::{
-    Comparison, Condition, Filter, Limit, Path, Root, RowContent, Scalar, StringType, times,
+    Comparison, Condition, Filter, Limit, Path, Root, RowContent, STAND_IN, Scalar, StringType, times,
 };
 
 pub(crate) const ERASED_MARKER: &str = "$cairn-erased";
@@ -19,6 +20,7 @@ pub(crate) struct UnseenFilters {
     pub(crate) erased: Filter,
     pub(crate) sealed: Filter,
     pub(crate) malformed: Filter,
+    pub(crate) stand_ins: Option<Filter>,
     /// An unseen row has a value at one of these paths. At a path of decimals, that value is a decimal string.
     pub(crate) markers: Vec<Path>,
 }
@@ -40,14 +42,26 @@ impl UnseenFilters {
             with_cause(paths.cloned().map(Condition::Exists).collect())
         };
         let (erased, sealed) = (with_marker(ERASED_MARKER), with_marker(SEALED_MARKER));
-        let typed = markers.iter().filter(|path| path.strings != StringType::Text);
-        let malformed = with_cause(typed.map(is_hidden).collect());
+        let hidden = |strings: StringType| {
+            Vec::from_iter(markers.iter().filter(|path| path.strings == strings).map(is_hidden))
+        };
+        let (mut malformed, no_times) = (hidden(StringType::Decimal), hidden(StringType::Time));
+        let mut stand_ins = None;
+        if !no_times.is_empty() {
+            let lacks_time = |row| Condition::All(vec![row, Condition::Any(no_times.clone())]);
+            let is_stand_in = Condition::Exists(stand_in_marker());
+            malformed.push(lacks_time(Condition::Not(Box::new(is_stand_in.clone()))));
+            stand_ins = Some(with_cause(vec![lacks_time(is_stand_in)]));
+            markers.push(stand_in_marker());
+        }
+        let malformed = with_cause(malformed);
         let is_marker = |key: &String| key == ERASED_MARKER || key == SEALED_MARKER;
         let asks_for_markers = filter.paths().iter().any(|path| path.keys.iter().any(is_marker));
         (!markers.is_empty() && !asks_for_markers).then_some(Self {
             erased,
             sealed,
             malformed,
+            stand_ins,
             markers,
         })
     }
@@ -58,6 +72,7 @@ impl UnseenFilters {
             self.sealed.holds(content),
             self.malformed.holds(content),
         )
+        .with_stand_ins(self.stand_ins.as_ref().is_some_and(|filter| filter.holds(content)))
     }
 }
 
@@ -75,7 +90,8 @@ impl Condition {
             Self::Exists(path) => (markers_above(path, path.parts().len()), None),
             Self::Compare(path, comparison) => {
                 let mut hiding = markers_above(path, path.parts().len() + 1);
-                hiding.extend(times::is_of_declared_time(comparison).then(|| path.clone()));
+                let is_of_times = matches!(comparison, Comparison::Time { .. });
+                hiding.extend(is_of_times.then(|| path.clone()));
                 (hiding, as_of_decimals(path, comparison))
             }
             Self::HasDecimal(_) | Self::HasNumber { .. } => (Vec::new(), None),
@@ -111,17 +127,28 @@ fn is_hidden(marker: &Path) -> Condition {
     match marker.strings {
         StringType::Text => Condition::Exists(marker.clone()),
         StringType::Decimal => Condition::HasDecimal(marker.clone()),
-        StringType::Time => is_malformed(marker),
+        StringType::Time => has_unknown_time(marker),
     }
 }
 
-/// Whether a field that is declared as a time has a value in clear that is none.
-fn is_malformed(path: &Path) -> Condition {
+/// Whether a field has a value in clear that is no time, or is missing from a stand-in. The empty text is no value.
+fn has_unknown_time(path: &Path) -> Condition {
     let field = Path { strings: StringType::Text, ..path.clone() };
     let keys = field.keys.iter().cloned().chain([SEALED_MARKER.to_owned()]).collect();
     let is_sealed = Condition::Exists(Path { keys, ..field.clone() });
     let is_readable = Condition::Any(vec![times::is_time(path), is_sealed]);
-    Condition::All(vec![Condition::Exists(field), Condition::Not(Box::new(is_readable))])
+    let is_empty =
+        Condition::Compare(field.clone(), Comparison::Equals(Scalar::Text(String::new())));
+    let is_filled =
+        Condition::All(vec![Condition::Exists(field), Condition::Not(Box::new(is_empty))]);
+    let needs_time = Condition::Any(vec![is_filled, Condition::Exists(stand_in_marker())]);
+    Condition::All(vec![needs_time, Condition::Not(Box::new(is_readable))])
+}
+
+/// A field that each stand-in has.
+fn stand_in_marker() -> Path {
+    let keys = vec![STAND_IN.to_owned(), "events".to_owned()];
+    Path { root: Root::Metadata, keys, strings: StringType::Text }
 }
 
 /// The markers that hide a path: that of an erasure, and those of envelopes at fewer than `depth` of its parts.

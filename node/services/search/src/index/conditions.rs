@@ -386,17 +386,11 @@ impl QueryBuilder<'_> {
                 let same_double = self.column_query(path, ValueRange::exactly(*nearest));
                 self.rounded_queries(path, *inequality, *nearest, same_double)
             }
-            Comparison::Time { inequality, nanos, otherwise } => {
+            Comparison::Time { inequality, nanos } => {
                 let nearest = *nanos as f64;
                 let mut doubtful = vec![self.column_query(path, ValueRange::exactly(nearest))];
                 let as_text = Path { strings: StringType::Text, ..path.clone() };
                 doubtful.extend(self.irregular_query(&as_text)?);
-                // Of the many documents that can have other values, such as an empty string, few need to be read.
-                if let Some(untyped) = self.irregular_query(path)? {
-                    let as_text = self.comparison_queries(&as_text, otherwise)?;
-                    let may_match = as_text.into_query(Certainty::Possible);
-                    doubtful.push(all_of(vec![(Occur::Must, untyped), (Occur::Must, may_match)]));
-                }
                 Ok(ComparisonQueries {
                     certain: self.beyond_query(path, *inequality, nearest),
                     doubtful: Some(Box::new(BooleanQuery::union(doubtful))),

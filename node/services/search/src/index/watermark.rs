@@ -6,7 +6,7 @@ use super::columns::Columns;
 
 /// The version of the *layout*: the terms, words and columns that a transaction gets. An index with another version is
 /// rebuilt, so a change of the layout needs a new version.
-const LAYOUT: u32 = 12;
+const LAYOUT: u32 = 13;
 
 /// The position of an index, and what identifies it.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

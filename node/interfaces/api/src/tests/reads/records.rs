@@ -151,7 +151,7 @@ async fn decimal_strings_are_compared_as_numbers_within_their_class() {
         ("/v2/assets?filter=asset.price%3E5",                      "/unseen/malformed", json!(true)),
         ("/v2/assets?class=car&filter=asset.price%3E%225,5%22",    "/code", json!("PARAM_INVALID")),
         ("/v2/assets/count?class=car&filter=asset.price=true",     "/code", json!("PARAM_INVALID")),
-        ("/v2/assets?class=car&filter=asset.price.net=1",          prices, json!([])),
+        ("/v2/assets?class=car&filter=asset.price.net=1",          "/code", json!("PARAM_INVALID")),
     ];
     expect(&register.world, &table).await;
 }
