@@ -151,8 +151,8 @@ impl Earlier {
     ) -> bool {
         let own = self.transaction.bytes();
         let is_erased = self.transaction.mark().is_some();
-        let (equal, is_certain) =
-            Sealed::read(own).compare(draft, signer.filter(|it| !it.is_external()));
+        let sealed = Sealed::read(own);
+        let (equal, is_certain) = sealed.compare(draft, signer.filter(|it| !it.is_external()));
         if !is_certain {
             client.notify(&Notice::NotCompared(self.sent.id));
         }
@@ -163,7 +163,8 @@ impl Earlier {
             json::write_canonical(data.unwrap_or(&json::Value::Null), &mut text);
             Some(text)
         };
-        content(in_clear(own, &equal).as_bytes()).is_some_and(|it| Some(it) == content(draft))
+        let draft = sealed.nested(draft);
+        content(in_clear(own, &equal).as_bytes()).is_some_and(|it| Some(it) == content(&draft))
     }
 
     /// Fails unless it seals the fields of a draft for the readers that the caller has named, or is erased.

@@ -5,7 +5,10 @@ mod opening;
 mod readers;
 mod repeatable;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use cairn_base::clock;
 use cairn_ledger::{
@@ -17,7 +20,7 @@ use cairn_ledger::{
     terms::Terms,
 };
 use cairn_seal::{
-    Fields, Reader, Sealed, free_form, has_data, has_field, sealed_bytes_max, similar_fields,
+    Fields, Reader, Sealed, free_form, has_data, has_field, nested, sealed_bytes_max, similar_fields,
 };
 
 pub(crate) use self::declared::declared_in;
@@ -84,7 +87,8 @@ pub(crate) enum Salting {
 }
 
 impl Seals {
-    /// Adds a field: `data.price`, `metadata.deal.price`, or `price` for that member of both.
+    /// Adds a field: `data.price`, `metadata.deal.price`, or `price` for that member of both. A member such as
+    /// `"deal.price"` is nested before it is sealed.
     pub fn field(mut self, name: &str, readers: impl IntoIterator<Item = PublicKey>) -> Self {
         self.0.entry(name.to_owned()).or_default().extend(readers);
         self
@@ -126,7 +130,8 @@ impl Seals {
 
     /// Checks the names against all members of a group, of which each then takes [`Self::within`].
     pub(crate) fn check_group(&self, contents: &[Vec<u8>]) -> Result<()> {
-        self.check_spelling(contents, &self.paths_in(contents)?)
+        let paths = self.paths_in(contents)?;
+        self.check_spelling(&all_nested(contents, &paths), &paths)
     }
 
     /// Those for one member of a group.
@@ -185,12 +190,28 @@ impl Protection {
 
     /// An upper bound for the bytes that envelopes add to metadata.
     pub(crate) fn growth(&self, metadata: &str) -> usize {
-        let metadata = value_of("metadata", metadata).unwrap_or(Value::Null);
+        if self.fields.is_empty() {
+            return 0;
+        }
+        let nested = self.nested("metadata", metadata);
+        let nesting = nested.len().saturating_sub(metadata.len());
+        let metadata = value_of("metadata", &nested).unwrap_or(Value::Null);
         let of_field = |(path, readers): (&String, &Vec<Reader>)| {
             let value = path.split('.').skip(1).try_fold(&metadata, Value::get)?;
             Some(sealed_bytes_max(text_of(value).len(), readers.len()))
         };
-        self.fields.iter().filter_map(of_field).sum()
+        nesting + self.fields.iter().filter_map(of_field).sum::<usize>()
+    }
+
+    /// The text of `asset.data` or of `metadata`, with the names with dots nested that it seals.
+    fn nested(&self, part: &'static str, text: &str) -> String {
+        let given =
+            if part == "metadata" { free_form("null", text) } else { free_form(text, "null") };
+        let content = nested(&given, self.fields.keys());
+        let changed = str::from_utf8(&content).ok().filter(|_| content != given);
+        let whole = changed.and_then(|it| value_of(part, it).ok());
+        let own = whole.as_ref().and_then(|whole| part.split('.').try_fold(whole, Value::get));
+        own.map_or_else(|| text.to_owned(), text_of)
     }
 
     /// Whether it seals a value of the metadata that is this text, apart from case, punctuation and leading zeros.
@@ -208,7 +229,8 @@ impl Protection {
             }
         }
         self.fields.keys().any(|path| {
-            let metadata = value_of("metadata", metadata).unwrap_or(Value::Null);
+            let metadata = self.nested("metadata", metadata);
+            let metadata = value_of("metadata", &metadata).unwrap_or(Value::Null);
             let value = path.split('.').skip(1).try_fold(&metadata, Value::get);
             value.is_some_and(|it| has(it, &essence(text)))
         })
@@ -262,8 +284,9 @@ impl Client {
             ];
             for (name, schema, text) in parts {
                 if let (Some(schema), Some(text)) = (schema, text) {
+                    let text = protection.nested(name, text);
                     let mut members =
-                        value_of(name, text)?.as_object().unwrap_or_default().to_vec();
+                        value_of(name, &text)?.as_object().unwrap_or_default().to_vec();
                     members.retain(|(name, _)| name != "$cairn");
                     let value = Value::Object(members);
                     schema.check(&value, name).map_err(Error::refused)?;
@@ -343,6 +366,7 @@ impl Client {
         for class in versions {
             self.add_demands(class, contents, &mut audiences)?;
         }
+        let contents = &all_nested(contents, &audiences)[..];
         let is_declared = |path: &str| -> Result<bool> {
             for class in versions {
                 if self.declared_fields(class)?.contains(path) {
@@ -400,6 +424,14 @@ impl Client {
     }
 }
 
+/// The contents as they will be sealed.
+fn all_nested<'c>(contents: &'c [Vec<u8>], sealed: &Audiences) -> Cow<'c, [Vec<u8>]> {
+    if sealed.is_empty() {
+        return Cow::Borrowed(contents);
+    }
+    Cow::Owned(contents.iter().map(|content| nested(content, sealed.keys())).collect())
+}
+
 /// Whether a class seals a field, or one within it. Its schemas then take an envelope there.
 fn is_demanded(path: &str, class: &Class) -> bool {
     let is_within = |rest: &str| rest.is_empty() || rest.starts_with('.');
@@ -451,10 +483,12 @@ fn check_spelling(
     let is_sealed = |path: &str| is_covered(path, sealed);
     let overlaps =
         |path: &String| path.split('.').zip(meant.split('.')).all(|(own, other)| own == other);
-    let dotted = contents.iter().flat_map(|text| cairn_seal::dotted_fields(text, &is_sealed));
-    let dotted = dotted.filter(overlaps).map(|path| (path, 0));
+    let mut dotted = contents.iter().flat_map(|text| cairn_seal::dotted_fields(text, &is_sealed));
+    if let Some(path) = dotted.find(overlaps) {
+        return Err(SealingError::NotNested(path).into());
+    }
     let similar = contents.iter().flat_map(|text| similar_fields(text, meant));
-    for (path, edits) in dotted.chain(similar.filter(|(path, _)| !is_sealed(path))) {
+    for (path, edits) in similar.filter(|(path, _)| !is_sealed(path)) {
         if edits == 0 || !is_declared(&path)? {
             return Err(SealingError::Misspelled(path, meant.to_owned()).into());
         }

@@ -8,6 +8,7 @@
 
 mod envelope;
 mod keys;
+mod nesting;
 mod opening;
 mod publication;
 mod salt;
@@ -26,6 +27,7 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{
     envelope::{is_envelope, sealed_bytes_max},
+    nesting::nested,
     opening::{in_clear, may_be_sealed},
     publication::Publication,
     salt::has_data,

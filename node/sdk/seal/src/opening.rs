@@ -128,7 +128,8 @@ impl Sealed {
     /// The fields that do not differ from a draft in clear, with its values, and whether each of them could be
     /// compared. Only the key that was given to [`crate::protect`] can compare.
     pub fn compare(&self, draft: &[u8], signer: Option<&SigningKey>) -> (Vec<Field>, bool) {
-        let mut draft = tree::parse(draft);
+        let draft = self.nested(draft);
+        let mut draft = tree::parse(&draft);
         let mut fields = Vec::new();
         let mut is_certain = true;
         for (path, envelope) in &self.envelopes {
@@ -143,6 +144,12 @@ impl Sealed {
             }
         }
         (fields, is_certain)
+    }
+
+    /// A draft in clear, with its names with dots nested as they were for these envelopes.
+    #[doc(hidden)]
+    pub fn nested(&self, draft: &[u8]) -> Vec<u8> {
+        crate::nested(draft, self.envelopes.keys())
     }
 
     /// The key and the value of a field.

@@ -235,6 +235,19 @@ fn the_signer_compares_a_value_without_being_a_reader() {
 }
 
 #[test]
+fn a_name_with_dots_is_sealed_as_a_nested_field_and_compares_with_its_draft() {
+    let draft = create(r#"{"user.email":"SECRET","user.name":"bob"}"#, "null");
+    let fields = Fields::from([("data.user.email".to_owned(), vec![reader(2)])]);
+    let text = protect(&draft, SALT, &fields, Some(&key(1))).unwrap().to_json();
+    assert!(!String::from_utf8_lossy(&text).contains("SECRET"));
+    let sealed = Sealed::read(&text);
+    let opened = sealed.open(&keys(2), &[]);
+    let clear: Value = serde_json::from_str(&in_clear(&text, &opened)).unwrap();
+    assert_eq!(clear["asset"]["data"], json!({"user": {"email": "SECRET"}, "user.name": "bob"}));
+    assert_eq!(sealed.compare(&draft.to_json(), Some(&key(1))), (opened, true));
+}
+
+#[test]
 fn nothing_is_sealed_for_a_weak_key_for_nobody_or_twice() {
     let weak = Reader { key: serde_json::from_value(json!(Hash([0; 32]))).unwrap(), ..reader(2) };
     let draft = create(r#"{"a":{"b":1},"c":{"sealed":"cairn/1"}}"#, "null");

@@ -10,7 +10,7 @@ use sha3::{Digest, Sha3_256};
 use strsim::osa_distance;
 use unicode_normalization::UnicodeNormalization;
 
-use crate::envelope::is_envelope;
+use crate::{envelope::is_envelope, nesting::nest};
 
 pub(crate) const RESERVED: &str = "$cairn";
 
@@ -22,9 +22,11 @@ pub fn free_form(data: &str, metadata: &str) -> Vec<u8> {
     format!(r#"{{"asset":{{"data":{data}}},"metadata":{metadata}}}"#).into_bytes()
 }
 
-/// Whether a transaction has a field, such as `data.price`.
+/// Whether a transaction has a field, such as `data.price`, once its names with dots are nested.
 pub fn has_field(transaction: &[u8], path: &str) -> bool {
-    field(&mut parse(transaction), path).is_some()
+    let mut root = parse(transaction);
+    nest(&mut root, path);
+    field(&mut root, path).is_some()
 }
 
 /// The fields of a transaction that have this path, without regard to case and gaps between words. If neither data nor

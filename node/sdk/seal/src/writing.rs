@@ -13,6 +13,7 @@ use cairn_ledger::{
 use crate::{
     OpenError, Reader,
     envelope::{Envelope, info, is_envelope},
+    nesting::nest,
     salt::needs_salt,
     tree::{self, RESERVED},
 };
@@ -47,7 +48,7 @@ pub enum SealError {
 /// Adds the salt to a draft with data, and seals those of the fields that it has. After that only its deadline and
 /// its group may change. With `signer`, that key can [compare](crate::Sealed::compare) the values later.
 ///
-/// A draft with such fields must name its chain, and a CREATE must have an idempotency key.
+/// A name with dots that spells the path of a field is nested. A draft with such fields must name its chain, and a CREATE must have an idempotency key.
 pub fn protect(
     draft: &Prepared,
     salt: Hash,
@@ -62,6 +63,9 @@ pub fn protect(
     if needs_salt(&transaction) {
         let salt = Value::String(salt.to_string().into());
         tree::add(&mut transaction, &["metadata", RESERVED, "salt"], salt);
+    }
+    for path in fields.keys() {
+        nest(&mut transaction, path);
     }
     for path in fields.keys() {
         match tree::field(&mut transaction, path) {

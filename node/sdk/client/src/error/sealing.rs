@@ -13,7 +13,7 @@ use crate::{PublicKey, TransactionId};
 pub enum SealingError {
     /// The write has no field of this name.
     #[error(
-        "neither the data nor the metadata has a field `{0}` to seal; nothing was sent. Its case matters, and a nested one is written as `deal.price`. A name with dots cannot be sealed: nest it"
+        "neither the data nor the metadata has a field `{0}` to seal; nothing was sent. Its case matters, and a nested one is written as `deal.price`. A name that begins or ends with a dot cannot be sealed: rename it"
     )]
     NoField(String),
     /// The transaction has no sealed field of this name.
@@ -34,6 +34,11 @@ pub enum SealingError {
         "`{0}` would be sent in clear, and `{1}` is to be sealed: rename the field, or seal it too; nothing was sent"
     )]
     Misspelled(String, String),
+    /// This field has a name with dots that overlaps a sealed field, and cannot be nested.
+    #[error(
+        "`{0}` would be sent in clear: a name with dots is nested before it is sealed, but this one has an empty part, or other data is in its place. Rename it; nothing was sent"
+    )]
+    NotNested(String),
     /// The CREATE of this asset cannot be checked, and no two nodes agree on its class.
     #[error(
         "no two nodes confirm the class of {0}, which may demand sealed fields: try again, or add the URL of another; nothing was sent"

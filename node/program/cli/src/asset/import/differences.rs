@@ -1,6 +1,9 @@
 //! Compares a row with the asset that has its unique value.
 
-use std::{collections::BTreeSet, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use cairn_ledger::{class::Decimals, ids::PublicKey, terms::Terms, transaction::Parsed};
 use cairn_tables::json::Json;
@@ -70,8 +73,12 @@ pub(super) fn of_values(field: &str, file: &Json, ledger: &Json) -> Vec<Differen
     let has_fraction = |number: &str| number.contains(['.', 'e', 'E']);
     match (file, ledger) {
         (Json::Object(ours), Json::Object(theirs)) => {
-            let names: BTreeSet<_> = ours.iter().chain(theirs).map(|it| it.0.as_str()).collect();
-            let member = |name| of_values(&format!("{field}.{name}"), &file[name], &ledger[name]);
+            let both = [nested_like(ours, ledger), nested_like(theirs, file)];
+            let names: BTreeSet<_> = both.iter().flat_map(BTreeMap::keys).collect();
+            let member = |name: &String| {
+                let [file, ledger] = both.each_ref().map(|it| it.get(name).unwrap_or(&Json::Null));
+                of_values(&format!("{field}.{name}"), file, ledger)
+            };
             names.into_iter().flat_map(member).collect()
         }
         (Json::Array(ours), Json::Array(theirs)) if ours.len() == theirs.len() => {
@@ -90,6 +97,22 @@ pub(super) fn of_values(field: &str, file: &Json, ledger: &Json) -> Vec<Differen
             vec![Difference { field: field.to_owned(), file: file.clone(), ledger: ledger.clone() }]
         }
     }
+}
+
+/// The members of an object, with each name with dots nested that the other object has nested, as after sealing.
+fn nested_like(members: &[(String, Json)], other: &Json) -> BTreeMap<String, Json> {
+    let mut nested = BTreeMap::from_iter(members.iter().cloned());
+    for (name, value) in members {
+        let Some((outer, inner)) = name.split_once('.') else { continue };
+        if other[name.as_str()].is_null() && !other[outer].is_null() {
+            let object = nested.entry(outer.to_owned()).or_insert(Json::Object(Vec::new()));
+            if matches!(object, Json::Object(_)) && object[inner].is_null() {
+                object.set(inner, value.clone());
+                nested.remove(name);
+            }
+        }
+    }
+    nested
 }
 
 fn compared(creation: &Parsed, decimals: Decimals) -> [(&'static str, Json); 5] {
