@@ -323,7 +323,9 @@ fn of_sealing(error: &SealingError) -> Rejection {
             );
             Rejection::own(NOT_POSSIBLE, detail).in_field("seal")
         }
-        SealingError::Misspelled(field, _) | SealingError::NotNested(field) | SealingError::NoObject(field, _) => {
+        SealingError::Misspelled(field, _)
+        | SealingError::NotNested(field)
+        | SealingError::NoObject(field, _) => {
             Rejection::new(ErrorCode::FieldValue, error).in_field(field)
         }
         SealingError::NoField(_) | SealingError::Unique(_) | SealingError::Envelope(_) => {

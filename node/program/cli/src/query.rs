@@ -337,7 +337,8 @@ impl Selection {
     fn partial(&self, unseen: Unseen) -> Failure {
         let mut why = unseen.warning().unwrap_or_default();
         if unseen.malformed {
-            why += ". A malformed value is compared with a time and is none, or is a number in quotes";
+            why +=
+                ". A malformed value is compared with a time and is none, or is a number in quotes";
         }
         let how = if self.class.is_some() { "by a further condition" } else { "as with --class" };
         Failure::general(format!("{why}. Select fewer rows, {how}, or pass --allow-partial"))

@@ -113,7 +113,8 @@ impl Unseen {
         let causes =
             Vec::from_iter(causes.into_iter().filter_map(|(name, has)| has.then_some(name)));
         let rows = format!("some rows, whose fields are {}", causes.join(" or "));
-        let stand_ins = "the time of some stand-ins for events, which `metadata.stand_in.events > 0` finds";
+        let stand_ins =
+            "the time of some stand-ins for events, which `metadata.stand_in.events > 0` finds";
         let unseen = match (causes.is_empty(), self.stand_ins) {
             (true, false) => return None,
             (true, true) => stand_ins.to_owned(),

@@ -20,7 +20,8 @@ use cairn_ledger::{
     terms::Terms,
 };
 use cairn_seal::{
-    Fields, Reader, Sealed, free_form, has_data, has_field, nested, sealed_bytes_max, similar_fields,
+    Fields, Reader, Sealed, free_form, has_data, has_field, nested, sealed_bytes_max,
+    similar_fields,
 };
 
 pub(crate) use self::declared::declared_in;

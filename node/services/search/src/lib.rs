@@ -39,8 +39,8 @@ mod transaction;
 mod words;
 
 pub use filter::{
-    COMPARISONS_MAX, ClassSchemas, Contradiction, FILTER_BYTES_MAX, Filter, FilterError, NESTING_MAX,
-    ORDER_BYTES_MAX, Path, begins_like, sorts_as_date,
+    COMPARISONS_MAX, ClassSchemas, Contradiction, FILTER_BYTES_MAX, Filter, FilterError,
+    NESTING_MAX, ORDER_BYTES_MAX, Path, begins_like, sorts_as_date,
 };
 use filter::{Condition, UnseenFilters};
 pub use index::remove_index;

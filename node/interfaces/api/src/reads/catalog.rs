@@ -139,7 +139,8 @@ pub fn find_contradiction(
     class: Option<(&ClassVersion, Class)>,
     as_of: Height,
 ) -> Result<Option<Contradiction>, ApiError> {
-    let schemas = |version: &ClassVersion, class| ClassSchemas::new(class, version.definition.get());
+    let schemas =
+        |version: &ClassVersion, class| ClassSchemas::new(class, version.definition.get());
     let name = class.as_ref().map(|(version, _)| version.name.clone());
     let mut versions = Vec::from_iter(class.map(|(version, class)| schemas(version, class)));
     if selection.contradictions(&versions).is_empty() {

@@ -13,7 +13,7 @@ use cairn_ledger::{
     terms::Subject,
 };
 use cairn_query::Query;
-use cairn_search::{Search, Filter, FilterError, IdPrefix, Label, Path, Rows, Selection, SortBy};
+use cairn_search::{Filter, FilterError, IdPrefix, Label, Path, Rows, Search, Selection, SortBy};
 
 use super::parameters::{QueryParameters, parse_moment};
 use crate::{
@@ -75,7 +75,12 @@ impl Criteria {
 
     /// The selection at a height, with its period turned into heights. Two mistakes are errors, so that they do not look
     /// like empty lists: a class that does not exist, and the id of a later transaction in place of its asset's.
-    pub(super) fn resolve(self, query: &Query, search: &Search, as_of: Height) -> Result<Selection, ApiError> {
+    pub(super) fn resolve(
+        self,
+        query: &Query,
+        search: &Search,
+        as_of: Height,
+    ) -> Result<Selection, ApiError> {
         let Self { mut selection, period } = self;
         for label in &selection.labels {
             match label {

@@ -47,6 +47,10 @@ pub(crate) const PART_BYTES_MAX: usize = 512 * 1024;
 /// So many faults of a request get a stand-in each. One more covers the rest.
 pub(crate) const FAULTS_MAX: usize = 100;
 
+/// A text whose events cannot be told apart gets a stand-in for each piece of this size. Even a sealed stand-in quotes
+/// all of a piece in which each byte needs a backslash.
+const PIECE_BYTES_MAX: usize = 8 * 1024;
+
 type Entries<'a> = Box<dyn Iterator<Item = Entry<'a>> + 'a>;
 
 /// One event of a body.
@@ -54,6 +58,19 @@ struct Entry<'a> {
     text: Cow<'a, [u8]>,
     /// Why it has no JSON text, so that `text` has its bytes.
     fault: Option<Rejection>,
+    known: Known,
+}
+
+/// What a stand-in can say about the text of an entry.
+enum Known {
+    /// It is one event, and has the fields of that.
+    Fields,
+    /// It is one event, of which this JSON object has the legible fields.
+    Legible(String),
+    /// It is one event.
+    Nothing,
+    /// It may have about so many events.
+    Estimate(usize),
 }
 
 /// An event that is read, and not committed.
@@ -61,8 +78,7 @@ struct Pending<'a> {
     /// Its place in the body, from 1.
     number: usize,
     text: Cow<'a, [u8]>,
-    /// False for a record of OTLP that could not be made an event.
-    is_decoded: bool,
+    known: Known,
     event: Result<Event, Rejection>,
 }
 
@@ -107,23 +123,48 @@ pub(crate) fn is_protobuf(headers: &HeaderMap) -> bool {
 
 /// `list` is the path of the events within an envelope. A value without that list is an event itself.
 fn json_entries<'a>(body: &'a [u8], list: Option<&'a str>) -> Entries<'a> {
+    if otlp::is_empty_request(body) {
+        return Box::new(iter::empty());
+    }
     Box::new(stream::Values::of(body).flat_map(move |text| -> Entries<'a> {
         let list = list.and_then(|path| stream::list_at(text, path));
         match list.and_then(stream::elements) {
-            Some(elements) => Box::new(elements.map(|text| Entry::of(text.into()))),
+            Some(elements) => Box::new(elements.flat_map(entries_in)),
             None if otlp::is_request(text) => Encoding::Json.entries(text),
-            None => Box::new(iter::once(Entry::of(text.into()))),
+            None => entries_in(text),
         }
     }))
 }
 
+/// The entry of a value or a line, or those of a broken text that may have several events.
+fn entries_in(text: &[u8]) -> Entries<'_> {
+    if stream::is_one_value(text) {
+        return Box::new(iter::once(Entry::of(text.into())));
+    }
+    if stream::possible_events(text) > 1 {
+        let why =
+            "quotes or brackets do not match, so the events in this text cannot be told apart";
+        return Entry::pieces(text, Rejection::new(ErrorCode::JsonSyntax, why));
+    }
+    // After a stray quote, a part of a value that must be sealed could pass for another field.
+    Box::new(iter::once(Entry { known: Known::Nothing, ..Entry::of(text.into()) }))
+}
+
 impl<'a> Entry<'a> {
     fn of(text: Cow<'a, [u8]>) -> Self {
-        Self { text, fault: None }
+        Self { text, fault: None, known: Known::Fields }
     }
 
-    fn faulty(bytes: &'a [u8], fault: Rejection) -> Self {
-        Self { text: bytes.into(), fault: Some(fault) }
+    fn faulty(bytes: &'a [u8], fault: Rejection, known: Known) -> Self {
+        Self { text: bytes.into(), fault: Some(fault), known }
+    }
+
+    /// The entries for bytes with an unknown number of events.
+    fn pieces(bytes: &'a [u8], fault: Rejection) -> Entries<'a> {
+        Box::new(bytes.chunks(PIECE_BYTES_MAX).map(move |piece| {
+            let events = stream::possible_events(piece).max(1);
+            Self::faulty(piece, fault.clone(), Known::Estimate(events))
+        }))
     }
 }
 
@@ -147,11 +188,13 @@ impl<'a, 'call> Delivery<'a, 'call> {
     fn deliver(mut self, entries: Entries<'_>) -> Answer {
         let mut part = Vec::new();
         let mut bytes = 0;
-        for (number, Entry { text, fault }) in (1..).zip(entries) {
-            let is_decoded = fault.is_none();
+        for (number, Entry { text, fault, known }) in (1..).zip(entries) {
             let event = fault.map_or_else(|| self.event(&text), Err);
             bytes += text.len();
-            part.push(Pending { number, text, is_decoded, event });
+            if let Known::Legible(fields) = &known {
+                bytes += fields.len();
+            }
+            part.push(Pending { number, text, known, event });
             if part.len() == WRITES_MAX || bytes >= PART_BYTES_MAX {
                 self.commit(mem::take(&mut part))?;
                 bytes = 0;
@@ -182,7 +225,7 @@ impl<'a, 'call> Delivery<'a, 'call> {
         }
         let events = Vec::from_iter(part.iter().filter_map(|pending| pending.event.as_ref().ok()));
         let mut outcomes = self.writer.commit_events(&events)?.into_iter();
-        for Pending { number, text, is_decoded, event } in part {
+        for Pending { number, text, known, event } in part {
             let lacks_id = event.as_ref().is_ok_and(|event| event.id.is_none());
             let outcome = match event {
                 Ok(_) => outcomes.next().expect("each event has an outcome"),
@@ -195,7 +238,7 @@ impl<'a, 'call> Delivery<'a, 'call> {
                 }
                 Outcome::Repeated => self.repeated += 1,
                 Outcome::Incomparable => self.note_incomparable(number, &text)?,
-                Outcome::Refused(fault) => self.note_fault(number, &text, is_decoded, fault)?,
+                Outcome::Refused(fault) => self.note_fault(number, &text, &known, fault)?,
             }
         }
         Ok(())
@@ -207,14 +250,14 @@ impl<'a, 'call> Delivery<'a, 'call> {
         let why = "an event of 0.4.0 has this id, and cannot be compared, because it is erased or pruned. If this is \
                    another event, add its time to `id_fields`, and ship it again";
         let fault = Rejection::new(ErrorCode::IdempotencyKeyUsed, why);
-        self.note_fault(number, hash.as_bytes(), false, fault)
+        self.note_fault(number, hash.as_bytes(), &Known::Nothing, fault)
     }
 
     fn note_fault(
         &mut self,
         number: usize,
         text: &[u8],
-        is_decoded: bool,
+        known: &Known,
         fault: Rejection,
     ) -> Result<(), Rejection> {
         // No event has metadata, so a class that requires some takes none.
@@ -222,11 +265,19 @@ impl<'a, 'call> Delivery<'a, 'call> {
             return Err(fault);
         }
         self.failed += 1;
+        let fields: &[u8] = match known {
+            Known::Fields => text,
+            Known::Legible(fields) => fields.as_bytes(),
+            Known::Nothing | Known::Estimate(_) => &[],
+        };
         match self.stand_ins.len() {
-            ..FAULTS_MAX if is_decoded => self.stand_ins.push(StandIn::of(number, text, &fault)),
-            ..FAULTS_MAX => self.stand_ins.push(StandIn::of_bytes(number, text, &fault)),
+            ..FAULTS_MAX => self.stand_ins.push(StandIn::of(number, text, fields, &fault)),
             FAULTS_MAX => self.stand_ins.push(StandIn::of_rest(number, text, &fault)),
             _ => self.stand_ins[FAULTS_MAX].add(text),
+        }
+        if let (Known::Estimate(events), Some(stand_in)) = (known, self.stand_ins.last_mut()) {
+            stand_in.estimate(*events);
+            self.failed += events - 1;
         }
         Ok(())
     }
@@ -309,6 +360,34 @@ fn too_large() -> Rejection {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn estimates(body: &str, list: Option<&str>) -> Vec<Option<usize>> {
+        let estimate = |entry: Entry<'_>| match entry.known {
+            Known::Estimate(events) => Some(events),
+            _ => None,
+        };
+        json_entries(body.as_bytes(), list).map(estimate).collect()
+    }
+
+    #[test]
+    fn a_bad_element_costs_one_event_and_unknown_boundaries_are_estimated() {
+        let good = format!(r#"{{"user":{{"name":"bob"}},"text":"{}"}}"#, "x".repeat(400));
+        let list = |bad: &str| format!("[{good},{bad},{}]", [good.as_str(); 198].join(","));
+        for bad in [r#"{"v":NaN}"#, "{\"v\":\"a\tb\"}", r#"{"v":"a "b""}"#, "oops"] {
+            let envelope = format!(r#"{{"items":{}}}"#, list(bad));
+            assert_eq!(estimates(&list(bad), None), [None; 200], "{bad}");
+            assert_eq!(estimates(&envelope, Some("items")), [None; 200], "{bad}");
+        }
+        let cut = list(r#"{"v":"cut"#);
+        let found = estimates(&cut, None);
+        let events: usize = found[1..].iter().map(|events| events.unwrap()).sum();
+        assert!(found[0].is_none() && (190..=210).contains(&events), "{found:?}");
+        let quoted: usize = json_entries(cut.as_bytes(), None).map(|it| it.text.len()).sum();
+        assert_eq!(quoted, cut.len() - "[,".len());
+        let merged = r#"[{"a":"cut},{"b":1},{"c":"cut},{"d":1}]"#;
+        assert_eq!(estimates(merged, None), [Some(3), None]);
+        assert!(estimates(" { }\n", None).is_empty());
+    }
 
     #[test]
     fn each_envelope_gives_its_list_and_any_other_value_itself() {

@@ -65,7 +65,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     let unseen =
         answers.map(|text| Unseen::in_answer(text.as_bytes())).fold(Unseen::default(), Unseen::or);
     let doubt = unseen.warning();
-    if let Some(doubt) = doubt.as_ref().filter(|_| unseen.needs_consent(true) && !arguments.allow_partial) {
+    if let Some(doubt) =
+        doubt.as_ref().filter(|_| unseen.needs_consent(true) && !arguments.allow_partial)
+    {
         let why = format!("{doubt}. Certify it without the filter, or pass --allow-partial");
         return Err(Failure::general(why));
     }

@@ -91,7 +91,8 @@ impl Test<'_> {
             check_stand_in(path, comparison)?;
         }
         if let Some(outer) = schemas::single_value_above(versions, path) {
-            let why = format!("by the schema of the class, {outer} has no fields: compare it itself");
+            let why =
+                format!("by the schema of the class, {outer} has no fields: compare it itself");
             return Err(Contradiction::of_field(path, why));
         }
         comparison.map_or(Ok(()), |comparison| check_comparison(path, comparison, versions))
@@ -245,7 +246,9 @@ fn check_comparison(
         Comparison::Equals(Scalar::Number(number))
             if number.fract() != 0.0 && schemas::has_only_integers(versions, path) =>
         {
-            format!("by the schema of the class, {path} has whole numbers: write one, or use < or >")
+            format!(
+                "by the schema of the class, {path} has whole numbers: write one, or use < or >"
+            )
         }
         _ => return Ok(()),
     };

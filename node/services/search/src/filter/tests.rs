@@ -289,7 +289,9 @@ fn a_class_that_allows_other_fields_refuses_contradictions_too() {
     }
     assert!(typed(r#"metadata.stand_in.events > "0""#, &[]).is_err());
     let versions = [class_with(OPEN_SCHEMA), class_with("{}")];
-    assert!(typed(r#"asset.seq.x = 1 or asset.seq = 1.5 or asset.action ^= "L""#, &versions).is_ok());
+    assert!(
+        typed(r#"asset.seq.x = 1 or asset.seq = 1.5 or asset.action ^= "L""#, &versions).is_ok()
+    );
 }
 
 #[test]
@@ -328,7 +330,8 @@ fn only_a_time_is_compared_with_a_time_and_a_stand_in_without_one_is_reported_ap
         (r#"{"time":"2027-01-04T08:00:00Z"}"#,      STAND_IN, [true,  false, false]),
     ];
     for schema in ["{}", r#"{"properties":{"time":{"format":"date-time"}}}"#] {
-        let filter = typed(r#"asset.time <= "2027-01-04T09:00:00Z""#, &[class_with(schema)]).unwrap();
+        let filter =
+            typed(r#"asset.time <= "2027-01-04T09:00:00Z""#, &[class_with(schema)]).unwrap();
         let unseen_filters = UnseenFilters::of(&filter).unwrap();
         for (data, metadata, expected) in table {
             let [asset, metadata] =

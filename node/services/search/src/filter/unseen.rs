@@ -9,7 +9,8 @@
 use cairn_api_types::Unseen;
 
 use super::{
-    Comparison, Condition, Filter, Limit, Path, Root, RowContent, STAND_IN, Scalar, StringType, times,
+    Comparison, Condition, Filter, Limit, Path, Root, RowContent, STAND_IN, Scalar, StringType,
+    times,
 };
 
 pub(crate) const ERASED_MARKER: &str = "$cairn-erased";

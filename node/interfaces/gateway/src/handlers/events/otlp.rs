@@ -6,10 +6,10 @@
 use std::{borrow::Cow, fmt::Display, iter, rc::Rc};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use cairn_client::ErrorCode;
+use cairn_client::{ErrorCode, ledger::json};
 use opentelemetry_proto::tonic::{
     common::v1::{AnyValue, InstrumentationScope, KeyValue, any_value::Value},
-    logs::v1::LogRecord,
+    logs::v1::{LogRecord, SeverityNumber},
     resource::v1::Resource,
 };
 use prost::{
@@ -17,8 +17,9 @@ use prost::{
     encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field},
 };
 use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
 
-use super::{Entries, Entry, TEXT_BYTES_MAX, stream, too_large};
+use super::{Entries, Entry, Known, TEXT_BYTES_MAX, stream, too_large};
 use crate::{
     rejection::Rejection,
     reply::{Object, quoted},
@@ -33,6 +34,11 @@ const RESOURCE: Field = Field(1, "resource");
 const SCOPE_LOGS: Field = Field(2, "scopeLogs");
 const SCOPE: Field = Field(1, "scope");
 const LOG_RECORDS: Field = Field(2, "logRecords");
+
+/// A stand-in has only short values, and few. So of a record that cannot be decoded, only so many fields and attributes
+/// of at most this size are tried.
+const LEGIBLE_FIELDS_MAX: usize = 128;
+const LEGIBLE_BYTES_MAX: usize = 2048;
 
 /// A message, or else bytes that cannot be split into messages.
 type Part<'a> = Result<&'a [u8], &'a [u8]>;
@@ -49,6 +55,11 @@ pub(super) fn is_request(text: &[u8]) -> bool {
     first.starts_with(b"\"resourceLogs\"")
 }
 
+/// Whether a body is `{}`, the JSON of a request without records.
+pub(super) fn is_empty_request(body: &[u8]) -> bool {
+    matches!(body.trim_ascii(), [b'{', inner @ .., b'}'] if inner.trim_ascii().is_empty())
+}
+
 impl Encoding {
     /// An entry for each record of an `ExportLogsServiceRequest`.
     pub(super) fn entries(self, request: &[u8]) -> Entries<'_> {
@@ -59,13 +70,50 @@ impl Encoding {
                 let resource = Rc::clone(&resource);
                 let scope = self.only(logs, SCOPE).map(|it: InstrumentationScope| scope_text(&it));
                 self.each(logs, LOG_RECORDS, move |record| {
-                    Box::new(iter::once(match self.event(record, &resource, &scope) {
-                        Ok(text) => Entry::of(Cow::Owned(text.into_bytes())),
-                        Err(fault) => Entry::faulty(record, fault),
-                    }))
+                    self.entries_of_record(record, &resource, &scope)
                 })
             })
         })
+    }
+
+    fn entries_of_record<'a>(
+        self,
+        record: &'a [u8],
+        resource: &Result<String, Rejection>,
+        scope: &Result<String, Rejection>,
+    ) -> Entries<'a> {
+        let event = self
+            .decode(record)
+            .and_then(|decoded| Ok(event_text(decoded, resource.clone()?, scope.clone()?)));
+        let entry = match event {
+            Ok(text) => Entry::of(Cow::Owned(text.into_bytes())),
+            Err(fault) if self == Self::Json && !stream::is_one_value(record) => {
+                return Entry::pieces(record, fault);
+            }
+            Err(fault) => {
+                let [resource, scope] =
+                    [resource, scope].map(|it| it.as_deref().unwrap_or("{}").to_owned());
+                let fields = event_text(self.legible(record), resource, scope);
+                Entry::faulty(record, fault, Known::Legible(fields))
+            }
+        };
+        Box::new(iter::once(entry))
+    }
+
+    /// The fields and attributes of a record that can be decoded, each by itself. They may have its id and its time.
+    fn legible(self, record: &[u8]) -> LogRecord {
+        let fields: Box<dyn Iterator<Item = Vec<u8>> + '_> = match self {
+            Self::Protobuf => Box::new(protobuf_fields(record).map(<[u8]>::to_vec)),
+            Self::Json => Box::new(json_fields(record)),
+        };
+        let mut legible = LogRecord::default();
+        for field in fields.take(LEGIBLE_FIELDS_MAX).filter(|it| it.len() <= LEGIBLE_BYTES_MAX) {
+            if let Ok(part) = self.decode::<LogRecord>(&field) {
+                // A part with too many levels for protobuf is left out.
+                let _ = legible.merge(&part.encode_to_vec()[..]);
+            }
+        }
+        legible
     }
 
     /// The entries of each message in a repeated field.
@@ -78,10 +126,7 @@ impl Encoding {
         Box::new(self.parts(message, field).flat_map(move |part| -> Entries<'a> {
             match part {
                 Ok(part) => entries(part),
-                Err(bytes) => {
-                    let fault = invalid(&format!("`{}` was expected", field.1));
-                    Box::new(iter::once(Entry::faulty(bytes, fault)))
-                }
+                Err(bytes) => Entry::pieces(bytes, invalid(&format!("`{}` was expected", field.1))),
             }
         }))
     }
@@ -100,7 +145,8 @@ impl Encoding {
             // A list under another name may be the records, misspelled.
             let other = match (own == name, is_list) {
                 (true, false) if value != b"null" => Some(Ok(value)),
-                (false, true) => Some(Err(value)),
+                (true, true) if list.is_none() => Some(Err(value)),
+                (false, _) if is_list || own.is_empty() => Some(Err(value)),
                 _ => None,
             };
             list.into_iter().flatten().map(Ok).chain(other)
@@ -126,43 +172,52 @@ impl Encoding {
         match self {
             Self::Protobuf => T::decode(message).map_err(|error| invalid(&error)),
             Self::Json => serde_json::from_slice(message)
-                .map(with_empty_lists)
+                .map(in_plain_form)
                 .and_then(serde_json::from_value)
                 .map_err(|error| invalid(&error)),
         }
     }
+}
 
-    /// Fields with their default value are left out, as in both encodings.
-    fn event(
-        self,
-        record: &[u8],
-        resource: &Result<String, Rejection>,
-        scope: &Result<String, Rejection>,
-    ) -> Result<String, Rejection> {
-        let record: LogRecord = self.decode(record)?;
-        let number = |number: i64| (number != 0).then(|| number.to_string());
-        let event = Object::default()
-            .optional_text("time", time(record.time_unix_nano))
-            .optional_text("observed_time", time(record.observed_time_unix_nano))
-            .optional_json("severity_number", number(record.severity_number.into()))
-            .optional_text("severity_text", unless_empty(record.severity_text))
-            .optional_text("event_name", unless_empty(record.event_name))
-            .optional_text("trace_id", unless_empty(hex::encode(record.trace_id)))
-            .optional_text("span_id", unless_empty(hex::encode(record.span_id)))
-            .optional_json("flags", number(record.flags.into()))
-            .optional_json(
-                "dropped_attributes_count",
-                number(record.dropped_attributes_count.into()),
-            )
-            .optional_json("attributes", with_members(pairs(&record.attributes)))
-            .optional_json("resource", with_members(resource.clone()?))
-            .optional_json("scope", with_members(scope.clone()?))
-            .optional_json(
-                "body",
-                record.body.filter(|it| it.value.is_some()).as_ref().map(value_text),
-            );
-        Ok(event.finish())
-    }
+/// Fields with their default value are left out, as in both encodings.
+fn event_text(record: LogRecord, resource: String, scope: String) -> String {
+    let number = |number: i64| (number != 0).then(|| number.to_string());
+    Object::default()
+        .optional_text("time", time(record.time_unix_nano))
+        .optional_text("observed_time", time(record.observed_time_unix_nano))
+        .optional_json("severity_number", number(record.severity_number.into()))
+        .optional_text("severity_text", unless_empty(record.severity_text))
+        .optional_text("event_name", unless_empty(record.event_name))
+        .optional_text("trace_id", unless_empty(hex::encode(record.trace_id)))
+        .optional_text("span_id", unless_empty(hex::encode(record.span_id)))
+        .optional_json("flags", number(record.flags.into()))
+        .optional_json("dropped_attributes_count", number(record.dropped_attributes_count.into()))
+        .optional_json("attributes", with_members(pairs(&record.attributes)))
+        .optional_json("resource", with_members(resource))
+        .optional_json("scope", with_members(scope))
+        .optional_json("body", record.body.filter(|it| it.value.is_some()).as_ref().map(value_text))
+        .finish()
+}
+
+/// Each field of a message as a message of its own, up to the first one that is cut.
+fn protobuf_fields(mut rest: &[u8]) -> impl Iterator<Item = &[u8]> {
+    iter::from_fn(move || {
+        let start = rest;
+        next_field(&mut rest)?;
+        Some(&start[..start.len() - rest.len()])
+    })
+}
+
+/// The same in JSON. Each element of a list is a field, as in protobuf.
+fn json_fields(message: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    stream::members(message).into_iter().flatten().flat_map(|(name, value)| {
+        let list = stream::elements(value);
+        let (single, opening, closing) =
+            if list.is_some() { (None, "[", "]}") } else { (Some(value), "", "}") };
+        let opening = format!("{{{}:{opening}", quoted(json::truncated(&name, LEGIBLE_BYTES_MAX)));
+        let values = list.into_iter().flatten().chain(single);
+        values.map(move |value| [opening.as_bytes(), value, closing.as_bytes()].concat())
+    })
 }
 
 /// The messages in the field with this number. prost has no reader for one field at a time, but has its parts.
@@ -192,18 +247,23 @@ fn next_field<'a>(rest: &mut &'a [u8]) -> Option<(u32, WireType, &'a [u8])> {
     Some((number, kind, &start[..start.len() - rest.len()]))
 }
 
-/// OTLP/JSON leaves out the `values` of an empty list, which `opentelemetry_proto` requires.
-fn with_empty_lists(mut message: serde_json::Value) -> serde_json::Value {
+/// The JSON of protobuf has several spellings of a value, and `opentelemetry_proto` reads only one.
+fn in_plain_form(mut message: Json) -> Json {
     let mut pending = vec![&mut message];
     while let Some(value) = pending.pop() {
         match value {
-            serde_json::Value::Array(elements) => pending.extend(elements),
-            serde_json::Value::Object(members) => {
+            Json::Array(elements) => pending.extend(elements),
+            Json::Object(members) => {
+                members.retain(|_, member| !member.is_null());
+                // JSON has no such numbers, so an event has them as texts.
+                let double = members.get("doubleValue").and_then(|it| it.as_str()?.parse().ok());
+                if let Some(double) = double.filter(|double: &f64| !double.is_finite()) {
+                    members.remove("doubleValue");
+                    members.insert("stringValue".to_owned(), double.to_string().into());
+                }
                 for (name, member) in members {
-                    if let ("arrayValue" | "kvlistValue", Some(list)) =
-                        (name.as_str(), member.as_object_mut())
-                    {
-                        list.entry("values").or_insert(serde_json::Value::Array(Vec::new()));
+                    if let Some(plain) = plain_value(name, member) {
+                        *member = plain;
                     }
                     pending.push(member);
                 }
@@ -212,6 +272,28 @@ fn with_empty_lists(mut message: serde_json::Value) -> serde_json::Value {
         }
     }
     message
+}
+
+/// The spelling of a field that the library reads. `None` if it has that, or has no valid one.
+fn plain_value(name: &str, value: &Json) -> Option<Json> {
+    match (name, value) {
+        ("arrayValue" | "kvlistValue", Json::Object(list)) => {
+            list.get("values").is_none_or(Json::is_null).then(|| serde_json::json!({"values": []}))
+        }
+        ("severityNumber", Json::String(text)) => {
+            let named = SeverityNumber::from_str_name(text).map(i32::from);
+            named.or_else(|| text.parse().ok()).map(Json::from)
+        }
+        ("flags" | "droppedAttributesCount", Json::String(text)) => {
+            text.parse::<u32>().ok().map(Json::from)
+        }
+        ("doubleValue", Json::String(text)) => text.parse::<f64>().ok().map(Json::from),
+        ("bytesValue", Json::String(text)) => {
+            let padding = "=".repeat(text.len().next_multiple_of(4) - text.len());
+            Some((text.replace('-', "+").replace('_', "/") + &padding).into())
+        }
+        _ => None,
+    }
 }
 
 fn scope_text(scope: &InstrumentationScope) -> String {
@@ -303,6 +385,46 @@ mod tests {
         assert_eq!(events(Encoding::Protobuf, &protobuf()), EVENTS);
         let as_collectors_write = REQUEST.replace(r#"{"values":[]}"#, "{}");
         assert_eq!(events(Encoding::Json, as_collectors_write.as_bytes()), EVENTS);
+    }
+
+    #[test]
+    fn each_spelling_of_the_json_of_protobuf_is_read() {
+        let spelled = REQUEST
+            .replace(
+                r#""severityNumber":9"#,
+                r#""severityNumber":"SEVERITY_NUMBER_INFO","flags":"0""#,
+            )
+            .replace(r#""traceId""#, r#""spanId":null,"severityText":null,"traceId""#)
+            .replace("/w==", "_w")
+            .replace("0.5", r#""0.5""#);
+        assert_eq!(events(Encoding::Json, spelled.as_bytes()), EVENTS);
+        for (double, text) in [(r#""NaN""#, r#""NaN""#), (r#""-Infinity""#, r#""-inf""#)] {
+            let found = events(Encoding::Json, REQUEST.replace("0.5", double).as_bytes());
+            assert_eq!(found[1], EVENTS[1].replace("0.5", text));
+        }
+    }
+
+    #[test]
+    fn the_legible_fields_of_a_faulty_record_are_where_its_event_would_have_them() {
+        let legible = |encoding: Encoding, request: &[u8]| {
+            let Known::Legible(fields) = encoding.entries(request).next().unwrap().known else {
+                panic!("the first record is faulty");
+            };
+            fields
+        };
+        for (from, to, lost) in
+            [("0aff", "zz", r#""trace_id":"0aff","#), (r#""/w==""#, "NaN", r#","raw":"/w==""#)]
+        {
+            let request = REQUEST.replace(from, to);
+            assert_eq!(legible(Encoding::Json, request.as_bytes()), EVENTS[0].replace(lost, ""));
+        }
+        let mut latin = protobuf();
+        let at = latin.windows(5).position(|bytes| bytes == b"login").unwrap();
+        latin[at] = 0xfc;
+        assert_eq!(
+            legible(Encoding::Protobuf, &latin),
+            EVENTS[0].replace(r#","body":"login""#, "")
+        );
     }
 
     #[test]

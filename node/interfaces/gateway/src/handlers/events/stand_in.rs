@@ -59,6 +59,7 @@ pub(super) struct StandIn {
     pub(super) code: String,
     pub(super) detail: String,
     events: usize,
+    is_estimated: bool,
     bytes: usize,
     hasher: Sha256,
     /// The first bytes of the events, with a line feed between two.
@@ -84,15 +85,15 @@ pub(super) enum Form {
 }
 
 impl StandIn {
-    pub(super) fn of(number: usize, text: &[u8], fault: &Rejection) -> Self {
+    /// `fields` is the event, or an object with its legible fields, or empty.
+    pub(super) fn of(number: usize, text: &[u8], fields: &[u8], fault: &Rejection) -> Self {
         let mut room = FIELDS_BYTES_MAX;
-        let fields = short_members(text, DEPTH_MAX, &mut room).unwrap_or_default();
-        Self { fields, ..Self::of_bytes(number, text, fault) }
-    }
-
-    /// One without fields. A record of OTLP has its values at other paths than those which the class seals.
-    pub(super) fn of_bytes(number: usize, text: &[u8], fault: &Rejection) -> Self {
-        Self { code: fault.0.code.as_str().to_owned(), ..Self::of_rest(number, text, fault) }
+        let fields = short_members(fields, DEPTH_MAX, &mut room).unwrap_or_default();
+        Self {
+            fields,
+            code: fault.0.code.as_str().to_owned(),
+            ..Self::of_rest(number, text, fault)
+        }
     }
 
     /// One for this event and all that [`Self::add`] gives it.
@@ -102,6 +103,7 @@ impl StandIn {
             code: TOO_MANY_FAULTS.to_owned(),
             detail: json::truncated(&fault.0.detail, DETAIL_BYTES_MAX).to_owned(),
             events: 1,
+            is_estimated: false,
             bytes: 0,
             hasher: Sha256::new(),
             beginning: Vec::new(),
@@ -115,6 +117,12 @@ impl StandIn {
         self.events += 1;
         self.append(b"\n");
         self.append(text);
+    }
+
+    /// Its last text is not one event, but may have about so many.
+    pub(super) fn estimate(&mut self, events: usize) {
+        self.events += events - 1;
+        self.is_estimated = true;
     }
 
     /// The SHA-256 of its events. Anybody could test a guess with it, so it must not reach the ledger.
@@ -135,6 +143,7 @@ impl StandIn {
             .optional_text("class", class.map(|class| class.name.clone()))
             .text("code", &self.code)
             .json("events", &self.events)
+            .flag("estimated", self.is_estimated)
             .json("bytes", &self.bytes)
             .text("hash", &hash);
         let (data, placeholders) = self.data(form, demands);
@@ -249,7 +258,7 @@ fn short_members(object: &[u8], depth_max: usize, room: &mut usize) -> Option<Me
     for (name, value) in stream::members(object)?.take(FIELDS_MAX) {
         let name_bytes = quoted(json::truncated(&name, VALUE_BYTES_MAX)).len() + 4;
         let is_reserved = name.get(..6).is_some_and(|it| it.eq_ignore_ascii_case("$cairn"));
-        if is_reserved || name_bytes > VALUE_BYTES_MAX.min(*room) {
+        if is_reserved || name.is_empty() || name_bytes > VALUE_BYTES_MAX.min(*room) {
             continue;
         }
         *room -= name_bytes;
@@ -313,7 +322,7 @@ mod tests {
     use super::*;
 
     fn stand_in(text: &[u8]) -> StandIn {
-        StandIn::of(1, text, &Rejection::new(ErrorCode::JsonSyntax, "it is broken"))
+        StandIn::of(1, text, text, &Rejection::new(ErrorCode::JsonSyntax, "it is broken"))
     }
 
     #[test]

@@ -1,10 +1,9 @@
 //! Finds the JSON values in a body without building them, so its memory does not grow with the body.
 //!
-//! Up to the first broken value, only JSON's grammar counts. From there on the body is read in *paragraphs*: a line, and
-//! the lines after it that are indented or begin with punctuation. A broken value takes the rest of its paragraph, so none
-//! of its parts passes for an event. No later value may leave its paragraph, so the work stays linear.
-
-use std::iter;
+//! Brackets and strings alone say where a value ends, so a fault such as `NaN` concerns one event. If they do not match, the
+//! rest of the body is read in *paragraphs*: a line, and the lines after it that are indented or begin with punctuation. A
+//! broken value takes the rest of its paragraph, so none of its parts passes for an event. No later value may leave its
+//! paragraph, so the work stays linear.
 
 use serde::de::IgnoredAny;
 
@@ -14,12 +13,25 @@ pub(super) struct Values<'a> {
     at: usize,
     /// The end of the body, or of the paragraph once a value was broken.
     limit: usize,
+    /// The rest of an array whose brackets match. It ends before `at`.
+    elements: Parts<'a>,
+    /// Whether `at` is within another array. Its elements count up to the first one that is no JSON.
     is_in_array: bool,
+}
+
+/// The texts between the commas of an array or an object. It has the rest of them, without the brackets.
+struct Parts<'a>(&'a [u8]);
+
+/// A text from a bracket to the one that matches it.
+struct Span {
+    bytes: usize,
+    /// Whether punctuation follows each string and each inner value. Otherwise a quote or a bracket may be missing.
+    is_regular: bool,
 }
 
 impl<'a> Values<'a> {
     pub(super) fn of(body: &'a [u8]) -> Self {
-        Self { body, at: 0, limit: body.len(), is_in_array: false }
+        Self { body, at: 0, limit: body.len(), elements: Parts(&[]), is_in_array: false }
     }
 
     /// The end of the next value, unless it is broken, or is followed like a part of a larger one.
@@ -28,7 +40,7 @@ impl<'a> Values<'a> {
         if !self.is_in_array && !matches!(text, [b'{' | b'[', ..]) {
             return None;
         }
-        let end = self.at + value_bytes(text)?;
+        let end = self.at + value_bytes(text).or_else(|| self.faulty_bytes(text))?;
         let (gap, rest) = self.body[end..].split_at(blanks(&self.body[end..]));
         let is_whole = match rest.first() {
             None => true,
@@ -40,6 +52,19 @@ impl<'a> Values<'a> {
         is_whole.then_some(end)
     }
 
+    /// The length of a value that is no JSON, if it looks like an event or a list of them, and its brackets match.
+    fn faulty_bytes(&self, text: &[u8]) -> Option<usize> {
+        if self.is_in_array {
+            return None;
+        }
+        let bytes = Span::of(text)?.bytes;
+        let has_events = match &text[..bytes] {
+            [b'[', inner @ .., _] => Parts(inner).any(|element| element.starts_with(b"{")),
+            object => begins_event(object),
+        };
+        has_events.then_some(bytes)
+    }
+
     fn paragraph_end(&self) -> usize {
         let continues = |byte: u8| byte.is_ascii_whitespace() || b",:]}\"".contains(&byte);
         let mut pairs = self.body[self.at..].windows(2);
@@ -47,9 +72,18 @@ impl<'a> Values<'a> {
         newline.map_or(self.body.len(), |newline| self.at + newline + 1)
     }
 
-    /// The objects of an array count up to its first broken one. A line such as `[INFO] up` is no array.
-    fn begins_array(&self) -> bool {
-        self.body[self.at + 1..].trim_ascii_start().starts_with(b"{") || self.value_end().is_some()
+    /// Enters the array at the present bracket, and returns whether it is one. A line such as `[INFO] up` is none.
+    fn enter_array(&mut self) -> bool {
+        if let Some(end) = self.value_end() {
+            self.elements = Parts(&self.body[self.at + 1..end - 1]);
+            self.at = end;
+            return true;
+        }
+        self.is_in_array = self.body[self.at + 1..].trim_ascii_start().starts_with(b"{");
+        if self.is_in_array {
+            self.at += 1;
+        }
+        self.is_in_array
     }
 }
 
@@ -58,17 +92,20 @@ impl<'a> Iterator for Values<'a> {
 
     fn next(&mut self) -> Option<&'a [u8]> {
         loop {
+            if let Some(element) = self.elements.next() {
+                return Some(element);
+            }
             self.at += blanks(&self.body[self.at..]);
             let first = *self.body.get(self.at)?;
             if self.at >= self.limit {
                 self.limit = self.paragraph_end();
             }
-            self.is_in_array = match first {
-                b',' | b']' if self.is_in_array => first == b',',
-                b'[' if !self.is_in_array && self.begins_array() => true,
-                _ => break,
-            };
-            self.at += 1;
+            if self.is_in_array && matches!(first, b',' | b']') {
+                self.is_in_array = first == b',';
+                self.at += 1;
+            } else if self.is_in_array || first != b'[' || !self.enter_array() {
+                break;
+            }
         }
         let start = self.at;
         if let Some(end) = self.value_end() {
@@ -82,6 +119,73 @@ impl<'a> Iterator for Values<'a> {
     }
 }
 
+impl<'a> Iterator for Parts<'a> {
+    type Item = &'a [u8];
+
+    fn next(&mut self) -> Option<&'a [u8]> {
+        let text = self.0;
+        let start = text.iter().position(|byte| !byte.is_ascii_whitespace() && *byte != b',')?;
+        let mut end = start;
+        let mut depth = 0_usize;
+        while let Some(byte) = text.get(end) {
+            match byte {
+                b',' if depth == 0 => break,
+                b'"' => end += string_bytes(&text[end..]).unwrap_or(text.len() - end) - 1,
+                b'{' | b'[' => depth += 1,
+                b'}' | b']' => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            end += 1;
+        }
+        self.0 = &text[end..];
+        Some(text[start..end].trim_ascii_end())
+    }
+}
+
+impl Span {
+    /// The one with which a text begins. `None` if its brackets do not match, or if a string seems to be cut at the end of
+    /// a line, because the later lines would then pass for its rest.
+    fn of(text: &[u8]) -> Option<Self> {
+        let [b'{' | b'[', ..] = text else { return None };
+        let mut closing = Vec::new();
+        let mut is_regular = true;
+        let mut has_line_in_string = false;
+        let mut at = 0;
+        loop {
+            let byte = *text.get(at)?;
+            let bytes = if byte == b'"' { string_bytes(&text[at..])? } else { 1 };
+            match byte {
+                b'"' => has_line_in_string |= text[at..at + bytes].contains(&b'\n'),
+                b'{' => closing.push(b'}'),
+                b'[' => closing.push(b']'),
+                b'}' | b']' => closing.pop_if(|wanted| *wanted == byte).map(drop)?,
+                _ => {}
+            }
+            at += bytes;
+            if closing.is_empty() {
+                return (is_regular || !has_line_in_string)
+                    .then_some(Self { bytes: at, is_regular });
+            }
+            if matches!(byte, b'"' | b'}' | b']') {
+                is_regular &=
+                    matches!(text[at..].trim_ascii_start(), [b',' | b':' | b'}' | b']', ..]);
+            }
+        }
+    }
+}
+
+/// Whether a text is certainly one object or array, and its members are where they seem to be. It need not be JSON.
+pub(super) fn is_one_value(text: &[u8]) -> bool {
+    Span::of(text).is_some_and(|span| span.is_regular && span.bytes == text.len())
+}
+
+/// The number of places in a broken text at which an event may begin: objects that are not the value of a member.
+pub(super) fn possible_events(text: &[u8]) -> usize {
+    let is_start =
+        |at: &usize| begins_event(&text[*at..]) && !text[..*at].trim_ascii_end().ends_with(b":");
+    (0..text.len()).filter(is_start).count()
+}
+
 /// The elements of a text that is one whole array.
 pub(super) fn elements(text: &[u8]) -> Option<impl Iterator<Item = &[u8]>> {
     parts(text, b'[')
@@ -89,16 +193,24 @@ pub(super) fn elements(text: &[u8]) -> Option<impl Iterator<Item = &[u8]>> {
 
 /// The names and values of a text that is one whole object.
 pub(super) fn members(text: &[u8]) -> Option<impl Iterator<Item = (String, &[u8])>> {
-    let mut parts = parts(text, b'{')?;
-    Some(iter::from_fn(move || {
-        let quoted = parts.next()?;
+    Some(parts(text, b'{')?.map(|member| {
+        let (quoted, rest) = member.split_at(string_bytes(member).unwrap_or(0));
+        // A member without a name may be a list of events, so it is not skipped.
+        let Some(value) = rest.trim_ascii_start().strip_prefix(b":") else {
+            return (String::new(), member);
+        };
         let name = serde_json::from_slice::<String>(quoted);
-        Some((name.unwrap_or_else(|_| String::from_utf8_lossy(quoted).into_owned()), parts.next()?))
+        let name = name.unwrap_or_else(|_| String::from_utf8_lossy(quoted).into_owned());
+        (name, value.trim_ascii_start())
     }))
 }
 
 /// The only array at a path in an envelope. A name with dots can be one member, or nested ones.
 pub(super) fn list_at<'a>(envelope: &'a [u8], path: &str) -> Option<&'a [u8]> {
+    // A broken list can leave its later events among the other members, which are not stored.
+    if members(envelope)?.any(|(name, value)| name.is_empty() && possible_events(value) > 0) {
+        return None;
+    }
     let mut lists =
         members(envelope)?.filter_map(|(name, value)| match path.strip_prefix(name.as_str())? {
             "" => value.starts_with(b"[").then_some(value),
@@ -108,19 +220,27 @@ pub(super) fn list_at<'a>(envelope: &'a [u8], path: &str) -> Option<&'a [u8]> {
     lists.next().is_none().then_some(first)
 }
 
-/// The values between the brackets of an array, or the names and values of an object in turn.
-fn parts(text: &[u8], opening: u8) -> Option<impl Iterator<Item = &[u8]>> {
-    let mut rest = text.strip_prefix(&[opening])?;
-    if value_bytes(text)? != text.len() {
-        return None;
+/// The elements of a whole array, or the members of a whole object.
+fn parts(text: &[u8], opening: u8) -> Option<Parts<'_>> {
+    let [first, inner @ .., _] = text else { return None };
+    (*first == opening && Span::of(text)?.bytes == text.len()).then_some(Parts(inner))
+}
+
+fn begins_event(text: &[u8]) -> bool {
+    text.strip_prefix(b"{").is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\""))
+}
+
+/// The length of the string at the start of a text, with its quotes.
+fn string_bytes(text: &[u8]) -> Option<usize> {
+    let [b'"', ..] = text else { return None };
+    let mut at = 1;
+    loop {
+        match text.get(at)? {
+            b'"' => return Some(at + 1),
+            b'\\' => at += 2,
+            _ => at += 1,
+        }
     }
-    Some(iter::from_fn(move || {
-        let is_value = |byte: &u8| !byte.is_ascii_whitespace() && !matches!(byte, b',' | b':');
-        let next = &rest[rest.iter().position(is_value)?..];
-        let (value, after) = next.split_at(value_bytes(next)?);
-        rest = after;
-        Some(value)
-    }))
 }
 
 /// The length of the value at the start of a text. Its depth, its encoding and its names are not checked, so such a fault
@@ -146,13 +266,21 @@ mod tests {
         let indented = [INDENTED, INDENTED, BROKEN, INDENTED];
         let joined = indented.join("\n");
         #[rustfmt::skip]
-        let table: [(&str, &[&str]); 14] = [
+        let table: [(&str, &[&str]); 22] = [
             (r#"{"a":1}{"a":2} {"a":3}"#,                &[r#"{"a":1}"#, r#"{"a":2}"#, r#"{"a":3}"#]),
             (&joined,                                    &indented),
             (r#" [{"a":"],\""}, 7, {"b":[1,2]},] "#,     &[r#"{"a":"],\""}"#, "7", r#"{"b":[1,2]}"#]),
             (r#"[{"a":1},{"b":"cut,{"c":3},{"d":4}]"#,   &[r#"{"a":1}"#, r#"{"b":"cut,{"c":3},{"d":4}]"#]),
             ("{\"a\":1}\r\n\r\n{\"a\":\n{\"a\":2}\n{}",  &[r#"{"a":1}"#, r#"{"a":"#, r#"{"a":2}"#, "{}"]),
-            ("{\"a\":[bad,\n{\"id\":1},\n{\"id\":2}\n]}", &[r#"{"a":[bad,"#, r#"{"id":1},"#, "{\"id\":2}\n]}"]),
+            ("{\"a\":[bad,\n{\"id\":1},\n{\"id\":2}\n]}", &["{\"a\":[bad,\n{\"id\":1},\n{\"id\":2}\n]}"]),
+            ("[{\"v\":NaN},{\"v\":\"a\tb\nc\"},{}]",      &[r#"{"v":NaN}"#, "{\"v\":\"a\tb\nc\"}", "{}"]),
+            ("[\nNaN,\n{\"m\":\"a \"b\"\"},\n{}\n]",      &["NaN", r#"{"m":"a "b""}"#, "{}"]),
+            (r#"{"a":1}{"v":NaN}{"a":3}"#,               &[r#"{"a":1}"#, r#"{"v":NaN}"#, r#"{"a":3}"#]),
+            (r#"[{"a":1},{"b":[{"id":1},{"c":3}]"#,      &[r#"{"a":1}"#, r#"{"b":[{"id":1},{"c":3}]"#]),
+            (r#"[{"a":"id":1},{"id":2}]}]"#,             &[r#"{"a":"id":1},{"id":2}]}]"#]),
+            ("{\"m\":\"a}\n{\"n\":1}\n{\"m\":\"b}",       &[r#"{"m":"a}"#, r#"{"n":1}"#, r#"{"m":"b}"#]),
+            (r#"[INFO] {"a":1}"#,                        &[r#"[INFO] {"a":1}"#]),
+            (r#"{main} {"a":1}"#,                        &[r#"{main} {"a":1}"#]),
             (r#"{"a":1}, "b":2}"#,                       &[r#"{"a":1}, "b":2}"#]),
             ("200 {\"a\":1}\n{\"a\":2} ok\n{}",          &[r#"200 {"a":1}"#, r#"{"a":2} ok"#, "{}"]),
             ("[INFO] up\n{}\n[200] done [ok]",           &["[INFO] up", "{}", "[200] done [ok]"]),
@@ -191,6 +319,8 @@ mod tests {
             (r#"{"a.b":[1],"a":2}"#,                      "a.b",   Some("[1]")),
             (r#"{"items":[1],"items":[2]}"#,              "items", None),
             (r#"{"items":{"a":1}}"#,                      "items", None),
+            (r#"{"v":NaN,"items":[{"v":NaN},2]}"#,        "items", Some(r#"[{"v":NaN},2]"#)),
+            (r#"{"items":[{"a":1}],{"a":2}}"#,            "items", None),
             (r#"{"items":[1],"cut"#,                      "items", None),
         ];
         for (envelope, path, list) in table {
