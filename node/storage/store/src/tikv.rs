@@ -14,7 +14,8 @@
 //!
 //! A commit appends its block to the tail. A thread then writes the pieces of the tail's blocks to TiKV, in their
 //! [`stripes`], moves the tip there, and pins it. A start compares the two tips, and so detects a rollback of TiKV
-//! ([`tip_selection`]). What survives that is used again ([`later_blocks`]). [`remote`] has the calls to TiKV, and [`fault_injection`] the
+//! ([`tip_selection`]). It records the lost height ([`highest_stored`]), and uses again what has survived
+//! ([`later_blocks`]). [`remote`] has the calls to TiKV, and [`fault_injection`] the
 //! faults for the simulation. [`install`] installs a snapshot, and [`backfill`] stores the blocks before it. [`batch`]
 //! reads blocks, and [`sizes`] adds up their bytes.
 //!
@@ -32,6 +33,7 @@ mod batch;
 mod commit;
 mod families;
 pub mod fault_injection;
+mod highest_stored;
 mod indexing;
 mod install;
 mod keyring;
@@ -165,7 +167,7 @@ pub struct TikvStore {
     deleted_to: Mutex<Height>,
     retained: Mutex<Retained>,
     /// See [`TikvStatus::lost_to`].
-    lost_to: Mutex<Height>,
+    lost_to: Height,
     sizes: Mutex<sizes::GroupSizes>,
     workers: Workers,
     /// Dropped last, so that the directory stays locked until then.
@@ -324,6 +326,7 @@ impl TikvStore {
             KEYRING_FILE,
             KEYRING_PARTS_DIRECTORY,
             pinned::FILE,
+            highest_stored::FILE,
             tail::DIRECTORY,
             layout::FILE,
             paged::CACHE_FILE,
@@ -567,12 +570,6 @@ impl Maintenance for TikvStore {
         Ok(())
     }
 
-    fn find_forgotten(&self, to: Height) -> Result<(), StoreError> {
-        let mut lost_to = self.lost_to.lock();
-        *lost_to = to.max(*lost_to);
-        Ok(())
-    }
-
     fn first_unindexed(&self) -> Option<Height> {
         self.index.first_unindexed()
     }
@@ -674,7 +671,8 @@ impl Store for TikvStore {
             tail_blocks: tail.blocks,
             tail_bytes: tail.bytes,
             tail_age: tail.age,
-            lost_to: *self.lost_to.lock(),
+            lost_to: self.lost_to,
+            highest_stored: self.committer.highest.height(),
             files: self.pager.usage(),
         };
         StoreStatus { name: Some("tikv"), change: None, tikv: Some(tikv) }

@@ -68,9 +68,11 @@ pub struct TikvStatus {
     pub tail_bytes: u64,
     /// The time for which this process has had the oldest of them.
     pub tail_age: Duration,
-    /// The highest block that the store had before its start. While the tip is lower, TiKV has lost blocks, and
-    /// [`StoreReader::written_block`] may still find the one after the tip.
+    /// While the tip is lower, [`StoreReader::written_block`] may still find the block after the tip.
     pub lost_to: Height,
+    /// The highest block that the store had before TiKV lost blocks. It survives restarts, and is 0 once the chain has
+    /// passed it, or a recovery has abandoned it.
+    pub highest_stored: Height,
     /// The files of the indexes.
     pub files: PagerUsage,
 }
@@ -364,8 +366,7 @@ pub trait Maintenance {
     }
 
     /// Looks for blocks up to a height that were stored once, and are beyond [`StoreReader::last_written`]. Earlier
-    /// versions forget those behind a damaged block, and leave their records in the files. A store in TiKV forgets
-    /// them at its second start after a loss. Call it before any commit.
+    /// versions forget those behind a damaged block, and leave their records in the files. Call it before any commit.
     ///
     /// # Errors
     /// When the files cannot be read.

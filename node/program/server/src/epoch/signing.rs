@@ -128,7 +128,9 @@ pub(crate) fn open_signing(
     findings: &Findings<Problem>,
 ) -> Result<Signing, Failure> {
     let mut signing = open_key_and_journal(data, history, role, store.tip().height, findings)?;
-    signing.highest_stored_height = signing.highest_stored_height.max(store.last_written());
+    let before_loss = store.status().tikv.map_or(Height(0), |tikv| tikv.highest_stored);
+    let in_store = store.last_written().max(before_loss);
+    signing.highest_stored_height = signing.highest_stored_height.max(in_store);
     Ok(signing)
 }
 

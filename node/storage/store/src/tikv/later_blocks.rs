@@ -18,7 +18,7 @@ impl TikvStore {
     /// does not, and one whose key an erasure has destroyed cannot be read.
     pub(super) fn later_block(&self, height: Height) -> Result<Option<Block>, StoreError> {
         let tip = self.tip();
-        if height != tip.height.next() || height > *self.lost_to.lock() {
+        if height != tip.height.next() || height > self.lost_to {
             return Ok(None);
         }
         let Some(wanted) = self.tikv.wanted_blocks(height..height.next()).pop() else {

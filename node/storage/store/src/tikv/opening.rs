@@ -16,6 +16,7 @@ use super::{
     background::Background,
     commit::{Committer, needs_tikv},
     families::{WATERMARK, Watermark, blocks},
+    highest_stored::HighestStored,
     indexing::{BlocksUpToTip, IndexedBlocks, open_index},
     keyring::{ENCRYPTED, Keyring},
     layout::Layout,
@@ -134,6 +135,7 @@ pub(super) struct OpenedKeys {
     stored: StoredTip,
     /// See [`crate::TikvStatus::lost_to`].
     lost_to: Height,
+    highest: HighestStored,
     pinned: PinFile,
     layout: Layout,
     secret: Secret,
@@ -159,8 +161,16 @@ impl OpenedKeys {
         let selection = keys.selection(&genesis, findings)?;
         let watermark = selection.watermark;
         let pinned_height = keys.pinned.stored().map_or(Height(0), |pinned| pinned.tip.height);
-        let (stored, in_tikv) = selection.claim(keys.pinned.stored(), directory.backup.as_ref())?;
+        let highest = HighestStored::open(directory.path())?;
+        let stored = selection.claim(keys.pinned.stored(), directory.backup.as_ref(), &highest)?;
         let ReadKeys { tikv, mut pinned, .. } = keys;
+        let after_tail = tikv.tail.load(&stored, |block| has_current_key(&tikv, block))?;
+        if stored.tip.height < pinned_height
+            && let Some(last) = tikv.tail.last_loaded()
+        {
+            highest.raise(&last)?;
+        }
+        highest.advance_to(after_tail.tip.time_ms)?;
         // The selected tip is lower than the pinned tip if TiKV has lost blocks. Only here does the pin go back.
         if !pinned.stored().is_some_and(|pinned| pinned.has_same_block(&stored)) {
             pinned.pin(&stored)?;
@@ -171,11 +181,19 @@ impl OpenedKeys {
             let lowered = Watermark { height: stored.tip.height, block: stored.tip.block };
             tikv.update(WATERMARK, move |_| Ok(Some(lowered.encode())))?;
         }
-        let stored = tikv.tail.load(&stored, |block| has_current_key(&tikv, block))?;
-        // A volume that has resumed pins the tip of its resume point. One block more is only an interrupted write.
-        let moved_to = if in_tikv > pinned_height.next() { in_tikv } else { pinned_height };
-        let lost_to = moved_to.max(tikv.tail.last_behind_gap());
-        Ok(Self { genesis, tikv, remote, stored, lost_to, pinned, layout, secret, directory })
+        let lost_to = highest.height().max(tikv.tail.last_behind_gap());
+        Ok(Self {
+            genesis,
+            tikv,
+            remote,
+            stored: after_tail,
+            lost_to,
+            highest,
+            pinned,
+            layout,
+            secret,
+            directory,
+        })
     }
 }
 
@@ -248,6 +266,7 @@ impl TikvStore {
             remote,
             stored,
             lost_to,
+            highest,
             pinned,
             layout,
             secret,
@@ -287,6 +306,7 @@ impl TikvStore {
         let committer = Committer {
             commits: Mutex::default(),
             mover: Arc::clone(&mover),
+            highest,
             directory: directory.path().to_owned(),
             always_waits: options.always_waits,
             needs_tikv: false.into(),
@@ -320,7 +340,7 @@ impl TikvStore {
             // `TikvStore::open_wrapped` sets it.
             all_volumes: None,
             deleted_to: Mutex::default(),
-            lost_to: Mutex::new(lost_to),
+            lost_to,
             sizes: Mutex::default(),
             workers: Workers::default(),
             directory,

@@ -10,6 +10,8 @@
 //!
 //! After a crash or a lost answer at any step, the key in the place opens a whole resume point.
 //!
+//! Ledgers may share a place. It has a line for each chain and validator, and a validator changes only its own.
+//!
 //! ```text
 //! key     = "cairn-resume-key/1 CHAIN VALIDATOR VOLUME SECRET\n"
 //! tickets = their number ‖ the ticket under each key that the place may have
@@ -41,7 +43,7 @@ const TAG: &str = "cairn-resume-key/1";
 /// A ticket is encrypted under at most so many keys. Each failed attempt to replace the key adds one.
 const CANDIDATES_MAX: usize = 4;
 
-/// Keeps one resume key outside TiKV and the volume. It is displayed as its name, never as its content.
+/// Keeps resume keys outside TiKV and the volume. It is displayed as its name, never as its content.
 pub trait KeyPlace: fmt::Display + Send {
     /// `None` if it is empty.
     ///
@@ -68,9 +70,7 @@ pub enum ResumeKeyError {
         source: io::Error,
     },
     /// The place has something else, which is never overwritten.
-    #[error(
-        "{0} has other content than a resume key of this validator and chain: choose another place, or empty it"
-    )]
+    #[error("{0} has other content than resume keys: choose another place, or empty it")]
     Occupied(String),
     /// The data of that volume may have blocks that exist nowhere else.
     #[error("{0} keeps the resume key of an earlier volume until this validator has caught up")]
@@ -123,8 +123,8 @@ impl ResumeKey {
         format!("{TAG} {chain} {validator} {volume} {}\n", hex::encode(secret)).into_bytes()
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        let words: Vec<_> = str::from_utf8(bytes).ok()?.split_whitespace().collect();
+    fn decode(line: &str) -> Option<Self> {
+        let words: Vec<_> = line.split_whitespace().collect();
         let [TAG, chain, validator, volume, secret] = words[..] else { return None };
         Some(Self {
             chain: chain.to_owned(),
@@ -230,13 +230,13 @@ impl Publisher {
         };
         self.add_candidate(key.clone());
         self.write(store, point)?;
-        self.replace(content.as_deref(), Some(&key.encode()))?;
+        self.replace(content.as_deref(), Some(&key))?;
         let id = key.id();
         self.candidates = vec![key];
         Ok(replace(&self.directory.join(ID_FILE), |file| file.write_all(&id))?)
     }
 
-    /// Empties the place, for a validator whose store has left TiKV. Old versions of TiKV would else stay readable.
+    /// Removes the key from the place, for a validator whose store has left TiKV. Old versions of TiKV would else stay readable.
     ///
     /// # Errors
     /// The call may be repeated.
@@ -272,22 +272,34 @@ impl Publisher {
     }
 
     fn parse(&self, content: Option<&[u8]>) -> Result<Option<ResumeKey>, ResumeKeyError> {
-        let Some(content) = content.filter(|it| !it.trim_ascii().is_empty()) else {
-            return Ok(None);
-        };
-        match ResumeKey::decode(content).filter(|key| key.validator == self.validator) {
-            Some(key) if key.chain == self.chain => Ok(Some(key)),
-            // A deleted ledger of the same name has left it. Later on, it shows that two ledgers share the place.
-            Some(_) if !self.directory.join(ID_FILE).exists() => Ok(None),
-            Some(_) | None => Err(ResumeKeyError::Occupied(self.place.to_string())),
-        }
+        Ok(self.parse_all(content)?.into_iter().rfind(|key| self.owns(key)))
+    }
+
+    fn parse_all(&self, content: Option<&[u8]>) -> Result<Vec<ResumeKey>, ResumeKeyError> {
+        let text = String::from_utf8_lossy(content.unwrap_or_default());
+        let lines = text.lines().filter(|line| !line.trim().is_empty());
+        let keys: Option<Vec<_>> = lines.map(ResumeKey::decode).collect();
+        keys.ok_or_else(|| ResumeKeyError::Occupied(self.place.to_string()))
+    }
+
+    fn owns(&self, key: &ResumeKey) -> bool {
+        key.chain == self.chain && key.validator == self.validator
     }
 
     fn read(&self) -> Result<Option<Vec<u8>>, ResumeKeyError> {
         self.place.read().map_err(|source| self.place_error(source))
     }
 
-    fn replace(&self, expected: Option<&[u8]>, new: Option<&[u8]>) -> Result<(), ResumeKeyError> {
+    /// Replaces or removes the key of this validator and chain, and keeps all others.
+    fn replace(
+        &self,
+        expected: Option<&[u8]>,
+        own: Option<&ResumeKey>,
+    ) -> Result<(), ResumeKeyError> {
+        let keys = self.parse_all(expected)?;
+        let others = keys.iter().filter(|key| !self.owns(key));
+        let content: Vec<u8> = others.chain(own).flat_map(ResumeKey::encode).collect();
+        let new = (!content.is_empty()).then_some(content.as_slice());
         self.place.replace(expected, new).map_err(|source| self.place_error(source))
     }
 

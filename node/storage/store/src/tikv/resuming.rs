@@ -14,6 +14,7 @@ use super::{
     KEYRING_FILE, KEYRING_PARTS_DIRECTORY, SCRUB_POSITION_FILE, SECRET_FILE, TikvStore,
     authenticated::Secret,
     families::{PRUNED, TICKETS, TIP},
+    highest_stored,
     indexing::index_directory_in,
     layout,
     opening::{ReadKeys, other_volumes},
@@ -54,6 +55,7 @@ impl TikvStore {
         }
         // Without it, a new volume would begin to read all blocks at once.
         resume_point.add_if_present(&path(SCRUB_POSITION_FILE))?;
+        resume_point.add_if_present(&path(highest_stored::FILE))?;
         self.mover.move_through(self.index.height())?;
         resume_point.add_bytes(&path(pinned::FILE), self.mover.encode_pin());
         resume_point.add_bytes(&path(layout::FILE), self.layout.encode());

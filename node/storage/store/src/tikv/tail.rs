@@ -22,6 +22,7 @@ use std::{
 
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
+    block::Tip,
     encoding::{DecodeError, Reader, Writer},
     ids::{BlockId, Height},
     limits::FRAME_BYTES_MAX,
@@ -80,6 +81,8 @@ struct Segments {
     offset: Option<u64>,
     /// The number of the last write. Of two records of one height, the later one counts.
     writes: u64,
+    /// The tip after the last write before the start.
+    last_loaded: Option<Tip>,
     /// The records that were above the tip at the start, and did not continue it.
     behind_gap: BTreeMap<Height, Record>,
 }
@@ -217,7 +220,10 @@ impl Tail {
                         (write, Record { height, file, offset, bytes, age: Stopwatch::start() }),
                     );
                 }
-                segments.writes = segments.writes.max(write);
+                if write >= segments.writes {
+                    segments.writes = write;
+                    segments.last_loaded = Some(block.stored.tip);
+                }
                 segment.highest = segment.highest.max(height);
                 offset += bytes as u64;
             }
@@ -237,6 +243,11 @@ impl Tail {
             segments.behind_gap = records.map(|(_, record)| (record.height, record)).collect();
         }
         Ok(last)
+    }
+
+    /// The tip after the last write before the start. Higher records are of a branch that was abandoned, or lost earlier.
+    pub(super) fn last_loaded(&self) -> Option<Tip> {
+        self.segments.lock().last_loaded.clone()
     }
 
     /// The height of the last block that did not continue the tip at the start; 0 if there is none.

@@ -19,6 +19,7 @@ use super::{
     authenticated::AuthenticatedKeys,
     batch::ReadAhead,
     families::{PRUNED, TIP},
+    highest_stored::HighestStored,
     mover::other_writer_error,
     stored_tip::{StoredTip, next_writer},
 };
@@ -38,21 +39,27 @@ pub(super) struct TipSelection<'a> {
 
 impl TipSelection<'_> {
     /// Selects the tip and writes the id of this process into it, which stops an older process at
-    /// its next commit. Also returns the height of the tip that TiKV had before.
+    /// its next commit. A higher tip that this gives up is recorded in `highest` first.
     pub(super) fn claim(
         &self,
         pinned: Option<&StoredTip>,
         backup: Option<&BackupBlocks>,
-    ) -> Result<(StoredTip, Height), StoreError> {
+        highest: &HighestStored,
+    ) -> Result<StoredTip, StoreError> {
+        let pinned_height = pinned.map_or(Height(0), |pinned| pinned.tip.height);
         let mut attempts = 1;
         loop {
             let in_tikv = self.read_tip()?;
             let selected = self.select(in_tikv.as_ref(), pinned, backup)?;
             let previous = in_tikv.as_ref().or(pinned).unwrap_or(&selected).writer;
             let claimed = StoredTip { writer: next_writer(previous), ..selected };
-            let found = in_tikv.as_ref().map_or(Height(0), |in_tikv| in_tikv.tip.height);
+            // A volume that has resumed pins the tip of its resume point. One block more is only an interrupted write.
+            let ahead = in_tikv.as_ref().filter(|it| it.tip.height > pinned_height.next());
+            if let Some(lost) = ahead.or(pinned).filter(|it| it.tip.height > claimed.tip.height) {
+                highest.raise(&lost.tip)?;
+            }
             match self.compare_and_set(in_tikv, claimed.clone()) {
-                Ok(()) => return Ok((claimed, found)),
+                Ok(()) => return Ok(claimed),
                 // The last write of a process that has just ended may have arrived.
                 Err(StoreError::Foreign(_)) if attempts < ATTEMPTS_MAX => attempts += 1,
                 Err(error) => return Err(error),

@@ -238,8 +238,8 @@ impl World {
         let Validator { store, machine, earlier } = self.validators.remove(one);
         drop(store);
         let store = self.start(&machine);
-        // The journal knows this height.
-        store.find_forgotten(Height(self.plan.len() as u64)).unwrap();
+        let highest = store.status().tikv.unwrap().highest_stored.max(store.tip().height);
+        assert_eq!(highest.0, self.plan.len() as u64, "a restart has forgotten the height");
         self.validators.insert(one, Validator { store, machine, earlier });
     }
 }
@@ -314,6 +314,24 @@ fn the_tail_of_an_abandoned_branch_is_not_offered() {
     assert_eq!(store.status().tikv.unwrap().lost_to, Height(5));
     commit_blocks(&federation, &store, "another branch", 3);
     assert_eq!((later_block(&store), store.last_written()), (None, Height(3)));
+}
+
+#[test]
+fn the_height_before_a_rollback_survives_any_number_of_starts() {
+    let federation = Federation::newest(4);
+    let (machine, _) = with_tail(&federation, 3);
+    let earlier = machine.keys.copy();
+    machine.start(&federation, None).unwrap().stop();
+    machine.forget_moved_blocks();
+    machine.keys.put_back(earlier);
+    for _ in 0..3 {
+        let store = machine.start(&federation, None).unwrap();
+        let highest = store.status().tikv.unwrap().highest_stored;
+        assert_eq!((store.tip().height, highest), (Height(3), Height(5)));
+    }
+    let store = machine.start(&federation, None).unwrap();
+    commit_blocks(&federation, &store, "again", 3);
+    assert_eq!(store.status().tikv.unwrap().highest_stored, Height(0));
 }
 
 #[test]

@@ -449,18 +449,29 @@ fn a_volume_that_began_empty_keeps_the_earlier_key_until_it_has_caught_up() {
 #[test]
 fn other_content_of_the_place_is_never_overwritten() {
     let mut world = World::new(0);
+    let other = Some(b"a member key".to_vec());
+    world.place.0.lock().content.clone_from(&other);
+    let refused = world.publisher.publish(&world.store, ResumePoint::default(), ERASURE);
+    assert!(matches!(refused, Err(ResumeKeyError::Occupied(_))), "{refused:?}");
+    assert_eq!(world.place.content(), other);
+}
+
+#[test]
+fn ledgers_and_validators_that_share_a_place_keep_each_others_keys() {
+    let mut world = World::new(0);
     let own = String::from_utf8(world.place.content().unwrap()).unwrap();
     let chain = hex::encode(world.federation.genesis.chain().0);
-    for other in ["a member key".to_owned(), own.replace(NAME, "bob"), own.replace(&chain, "00")] {
-        world.place.0.lock().content = Some(other.clone().into());
-        let refused = world.publisher.publish(&world.store, ResumePoint::default(), ERASURE);
-        assert!(matches!(refused, Err(ResumeKeyError::Occupied(_))), "{refused:?}");
-        assert_eq!(world.place.content(), Some(other.into()));
+    let others = own.replace(NAME, "bob") + &own.replace(&chain, "00");
+    world.place.0.lock().content = Some(others.clone().into());
+    assert_eq!(world.publisher.read_key().unwrap(), None);
+    for occasion in [ROUTINE, ERASURE] {
+        world.publisher.publish(&world.store, ResumePoint::default(), occasion).unwrap();
+        assert!(world.publisher.is_key_in_place());
+        let content = String::from_utf8(world.place.content().unwrap()).unwrap();
+        assert_eq!(content.strip_prefix(&others).unwrap().lines().count(), 1);
     }
-    // On a new volume, the key of another chain is a leftover of a deleted ledger.
-    let volume = Scratch::absent();
-    let publisher = world.place.publisher(world.federation.genesis.chain(), &volume.0);
-    assert_eq!(publisher.read_key().unwrap(), None);
+    world.publisher.remove_key(ROUTINE).unwrap();
+    assert_eq!(world.place.content(), Some(others.into()));
 }
 
 #[test]
