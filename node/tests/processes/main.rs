@@ -44,6 +44,7 @@ mod idle;
 mod joining;
 mod library;
 mod links;
+mod list_costs;
 mod living_registers;
 mod lost_data;
 mod lost_log;

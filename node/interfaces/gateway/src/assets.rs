@@ -142,7 +142,7 @@ impl Call<'_> {
             return Ok(id);
         }
         let asked = Asked::now(self.client);
-        let resolved = block_in_place(|| self.client.resolve_now(name))?;
+        let resolved = block_in_place(|| self.ledger.first().resolve_now(name))?;
         if !resolved.can_move && text.len() <= REMEMBERED_NAME_BYTES_MAX {
             names.insert(text, (resolved.id, resolved.is_lasting), asked);
         }

@@ -77,7 +77,14 @@ struct Answers {
     /// The validators that have not answered in bulk, each with the error that a single read would get too.
     failed: HashMap<Validator, Option<Error>>,
     /// The current versions, by name, because a class takes long to parse.
-    classes: HashMap<String, Class>,
+    classes: HashMap<(String, Word), Class>,
+}
+
+/// Whose word it is that a version of a class is the current one.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Word {
+    OneValidator,
+    Confirmed,
 }
 
 /// What a snapshot has for a read.
@@ -127,15 +134,17 @@ impl Client {
     pub(crate) fn class_of_snapshot(
         &self,
         name: &str,
+        word: Word,
         read: impl FnOnce() -> Result<Class>,
     ) -> Result<Class> {
-        let snapshot = self.2.as_ref().map(|view| &view.snapshot);
-        let Some(snapshot) = snapshot.filter(|snapshot| snapshot.holds()) else { return read() };
-        if let Some(class) = lock(&snapshot.answers).classes.get(name) {
+        let view = self.2.as_ref().filter(|view| view.validator.is_none() && view.snapshot.holds());
+        let Some(View { snapshot, .. }) = view else { return read() };
+        let key = (name.to_owned(), word);
+        if let Some(class) = lock(&snapshot.answers).classes.get(&key) {
             return Ok(class.clone());
         }
         let class = read()?;
-        lock(&snapshot.answers).classes.insert(name.to_owned(), class.clone());
+        lock(&snapshot.answers).classes.insert(key, class.clone());
         Ok(class)
     }
 
@@ -322,4 +331,75 @@ impl Question {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+    use serde_json::json;
+
+    use super::*;
+    use crate::{Height, client_of};
+
+    /// The answer in bulk to so many reads.
+    pub(super) fn answers(count: usize, status: u16) -> String {
+        json!({"answers": vec![json!({"status": status, "height": 1, "body": 7}); count]})
+            .to_string()
+    }
+
+    /// Reads a record and then its standing for two ids, at a validator with exactly these answers. Returns its requests.
+    fn read_two(answers: Vec<(u16, &str)>) -> Vec<String> {
+        let count = answers.len();
+        let stub = Stub::start(answers);
+        let read = |client: &Client, id: &&str| -> Result<u8> {
+            client.read_found(&format!("/api/v2/records/{id}"), Height(0))?;
+            client.read_object(&format!("/api/v2/assets/{id}/standing"), crate::Query::new())
+        };
+        for result in client_of(&[&stub]).read_each(&["a", "b"], read) {
+            assert_eq!(result.unwrap(), 7);
+        }
+        assert_eq!(stub.asked().len(), count);
+        stub.asked()
+    }
+
+    #[test]
+    fn each_read_that_depends_on_another_takes_one_request_for_all_items() {
+        let (one, two) = (answers(1, 200), answers(2, 200));
+        let asked = read_two(vec![(200, &one), (200, &two), (200, &two)]);
+        assert!(asked.iter().all(|it| it.starts_with("POST /api/v2/reads")), "{asked:?}");
+        assert!(asked[1].contains("min_height=1"), "the current height comes first: {asked:?}");
+    }
+
+    #[test]
+    fn the_reads_that_an_answer_leaves_out_are_asked_again() {
+        let (one, two) = (answers(1, 200), answers(2, 200));
+        read_two(vec![(200, &one), (200, &one), (200, &two), (200, &one)]);
+    }
+
+    #[test]
+    fn a_read_that_fails_in_bulk_gets_a_request_of_its_own() {
+        let (one, two, pruned) = (answers(1, 200), answers(2, 200), answers(2, 410));
+        let asked =
+            read_two(vec![(200, &one), (200, &two), (200, &pruned), (200, "7"), (200, "7")]);
+        assert!(asked[4].starts_with("GET /api/v2/assets/b/standing"), "{asked:?}");
+    }
+
+    #[test]
+    fn a_validator_without_the_route_is_asked_in_bulk_only_once() {
+        // After a 404 the client checks that the URL is that of an API.
+        let mut answers = vec![(404, "{}"), (200, r#"{"chain_id":"a"}"#), (200, "{}")];
+        answers.extend([(200, "7"); 4]);
+        let asked = read_two(answers);
+        assert!(asked[1..].iter().all(|it| it.starts_with("GET")), "{asked:?}");
+    }
+
+    #[test]
+    fn all_items_share_the_wait_for_a_validator_that_is_down() {
+        let stub = Stub::start(vec![(429, r#"{"status":429}"#); 9]);
+        let client = Client::builder([&stub.url]).retries(0).build().unwrap();
+        let read = |client: &Client, id: &u8| client.find(&format!("/api/v2/records/{id}"));
+        let results = client.read_each(&[1, 2, 3], read);
+        assert!(results.iter().all(|it| it.as_ref().is_err_and(Error::is_transient)));
+        assert_eq!(stub.asked().len(), 1);
+    }
 }

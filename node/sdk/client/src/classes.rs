@@ -20,7 +20,7 @@ pub(crate) use self::confirmed::ConfirmedClasses;
 pub use self::schemas::schema;
 use crate::{
     Client, Condition, Error, Fault, Parsed, PaymentError, Prepared, PublicKey, Result, Sent,
-    Share, SigningKey, TermsError, TransactionId, Wait, http::Response, terms::data_of,
+    Share, SigningKey, TermsError, TransactionId, Wait, bulk::Word, http::Response, terms::data_of,
 };
 
 /// A version of a class, as its declaration has it, without its [`RegisterRules`]. [`Class`] is the form that checks data.
@@ -293,12 +293,14 @@ impl Client {
     /// # Errors
     /// [`TermsError::UnknownClass`], or [`TermsError::Protocol`].
     pub fn current_class(&self, name: &str) -> Result<Class> {
-        let found = self.listed_class(name, None)?;
-        let remembered = self.remembered_class(name, found.version);
-        match remembered.filter(|it| found.parse().is_ok_and(|listed| listed == *it)) {
-            Some(class) => Ok(class),
-            None => Ok(self.declaration_of(&found, name, None)?.0),
-        }
+        self.class_of_snapshot(name, Word::OneValidator, || {
+            let found = self.listed_class(name, None)?;
+            let remembered = self.remembered_class(name, found.version);
+            match remembered.filter(|it| found.parse().is_ok_and(|listed| listed == *it)) {
+                Some(class) => Ok(class),
+                None => Ok(self.declaration_of(&found, name, None)?.0),
+            }
+        })
     }
 
     /// A version of a class, by default the current one, and its declaration or the delivery that brought it to this shard.

@@ -37,6 +37,12 @@ pub(crate) fn unfrozen(call: &Call<'_>, outcome: Outcome) -> Answer {
     freeze_state(call, false, outcome?)
 }
 
+/// Whether it is a freeze or an end of one whose answer reads the ledger, and writes nothing.
+pub(crate) fn is_plain_freeze(call: &Call<'_>) -> bool {
+    matches!(call.route.label, "gateway/freeze" | "gateway/unfreeze")
+        && call.body.boolean("descendants") != Some(true)
+}
+
 pub(crate) fn reassignment(call: &Call<'_>) -> Plan {
     take(call, Some(call.recipient(&call.body)?))
 }
@@ -128,7 +134,7 @@ fn set_frozen(call: &Call<'_>, frozen: bool) -> Plan {
             if frozen {
                 call.check_payable(body, "account_address")?;
             }
-            (FreezeTarget::Key(class.to_owned(), owner), call.client)
+            (FreezeTarget::Key(class.to_owned(), owner), call.ledger.first())
         }
         _ => {
             let why = "must be given alone, or else `class` with `account` or `account_address`";

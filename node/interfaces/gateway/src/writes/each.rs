@@ -4,7 +4,7 @@
 //! is still pending is planned again after that one.
 
 use std::{
-    collections::{HashSet, VecDeque},
+    collections::{HashMap, HashSet, VecDeque},
     mem,
 };
 
@@ -16,12 +16,17 @@ use cairn_client::{
 use super::{Outcome, element::Element, rival_in, unplanned};
 use crate::{
     call::{Call, log},
-    handlers::Answer,
+    handlers::{Answer, authority::is_plain_freeze},
     rejection::Rejection,
 };
 
 /// Each wait for the pending writes takes a block. After so many that have mended no plan, a failed plan is final.
 const FUTILE_WAITS_MAX: usize = 16;
+
+/// The number of elements that are planned together at first. An element that waits for the pending ones wastes the
+/// plans of those after it, so each further window is only [`WINDOW_GROWTH`] times as large.
+const WINDOW_FIRST: usize = 64;
+const WINDOW_GROWTH: usize = 4;
 
 /// Makes the elements in the field `writes`, and returns the answer of each.
 pub(crate) async fn commit(list: &Call<'_>) -> Vec<Answer> {
@@ -92,6 +97,8 @@ impl<'a, 'list> Progress<'a, 'list> {
 
     /// Plans elements, until one has to wait for those that are pending.
     fn plan_ahead(&mut self) {
+        let mut plans = HashMap::new();
+        let mut window = WINDOW_FIRST;
         while let Some((element, attempt)) = self.unplanned.pop_front() {
             if attempt == Attempt::First {
                 log::begun(&element.call);
@@ -101,7 +108,11 @@ impl<'a, 'list> Progress<'a, 'list> {
                 self.end(&element, Err(ended.into()));
                 continue;
             }
-            let planned = element.plan();
+            if plans.is_empty() && !element.call.route.is_brief {
+                plans = self.plan_together(&element, window);
+                window = window.saturating_mul(WINDOW_GROWTH);
+            }
+            let planned = plans.remove(&element.at).unwrap_or_else(|| element.plan());
             self.futile_waits +=
                 usize::from(attempt == Attempt::AfterFailedPlan && planned.is_err());
             let waits = self.depends_on_pending(&element, &planned);
@@ -129,6 +140,52 @@ impl<'a, 'list> Progress<'a, 'list> {
                 }
             }
         }
+    }
+
+    /// The plans of an element and of some that follow it, by their index. Their reads share requests.
+    fn plan_together(
+        &self,
+        first: &Element<'a>,
+        window: usize,
+    ) -> HashMap<usize, Result<Vec<Step>, Rejection>> {
+        if self.list.ledger.has_shards() {
+            return HashMap::new();
+        }
+        let later = self.unplanned.iter().map(|(element, _)| element);
+        let elements = [first].into_iter().chain(later).take(window);
+        // The second update of a record, or refund of a payment, waits for the first.
+        let mut ids = HashSet::new();
+        let is_first_of_id = |element: &&Element<'a>| {
+            let body = &element.call.body;
+            body.text("id").or(body.text("transaction_id")).is_none_or(|id| ids.insert(id))
+        };
+        let elements = elements.filter(|element| !element.call.route.is_brief);
+        let elements = Vec::from_iter(elements.take_while(is_first_of_id));
+        let plans = self.list.client.read_each(&elements, |client, element| {
+            element.with_client(client, |element| element.plan())
+        });
+        elements.iter().map(|element| element.at).zip(plans).collect()
+    }
+
+    /// The answers of the committed freezes, by their index. Their reads share requests.
+    fn answer_together(
+        &self,
+        pending: &[Pending<'a>],
+        outcomes: &[Outcome],
+    ) -> HashMap<usize, Answer> {
+        let mut freezes = Vec::new();
+        for (Pending { element, .. }, outcome) in pending.iter().zip(outcomes) {
+            if let Ok(sent) = outcome
+                && is_plain_freeze(&element.call)
+                && !self.list.ledger.has_shards()
+            {
+                freezes.push((element, sent));
+            }
+        }
+        let answers = self.list.client.read_each(&freezes, |client, (element, sent)| {
+            element.with_client(client, |element| element.answer(Ok(sent.to_vec())))
+        });
+        freezes.iter().map(|(element, _)| element.at).zip(answers).collect()
     }
 
     fn depends_on_pending(
@@ -188,6 +245,7 @@ impl<'a, 'list> Progress<'a, 'list> {
         outcomes: Vec<Outcome>,
         is_recovered: bool,
     ) -> Vec<Element<'a>> {
+        let mut answers = self.answer_together(&pending, &outcomes);
         let mut overtaken = Vec::new();
         for (Pending { element, has_chosen_key }, outcome) in pending.into_iter().zip(outcomes) {
             if has_chosen_key && rival_in(&outcome).is_some() {
@@ -195,7 +253,7 @@ impl<'a, 'list> Progress<'a, 'list> {
                 continue;
             }
             let may_be_void = is_recovered && outcome.is_err();
-            let answer = element.answer(outcome);
+            let answer = answers.remove(&element.at).unwrap_or_else(|| element.answer(outcome));
             self.end_unless_void(element, answer, may_be_void);
         }
         overtaken

@@ -1,11 +1,12 @@
 //! Turns the elements of a list into calls of their routes.
 
-use cairn_client::{ErrorCode, Sent, writes::Step};
+use cairn_client::{Client, ErrorCode, Sent, writes::Step};
 
 use crate::{
     call::Call,
     handlers::Answer,
     keys,
+    ledger::Ledger,
     rejection::Rejection,
     schema::{
         Fields, Kind,
@@ -38,6 +39,13 @@ impl<'a> Element<'a> {
 
     pub(crate) fn answer(&self, outcome: cairn_client::Result<Vec<Sent>>) -> Answer {
         (self.member.answer)(&self.call, outcome)
+    }
+
+    /// Gives `run` this element with the ledger of a client from [`Client::read_each`].
+    pub(crate) fn with_client<T>(&self, client: &Client, run: impl FnOnce(&Element<'_>) -> T) -> T {
+        let ledger = Ledger::new(client.clone());
+        let call = Call { ledger: &ledger, ..self.call.clone() };
+        run(&Element { call, member: self.member, at: self.at })
     }
 
     /// The ids and the assets that it names.

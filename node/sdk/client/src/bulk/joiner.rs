@@ -107,3 +107,37 @@ impl Drop for Turn<'_> {
         self.joiner.ended.notify_all();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::thread;
+
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::{bulk::tests::answers, client_of};
+
+    #[test]
+    fn the_threads_that_wait_for_a_request_share_the_next_one() {
+        let stub = Stub::start(vec![(200, &answers(4, 200))]);
+        let client = &client_of(&[&stub]);
+        let joiner = &client.0.state.joiner;
+        lock(&joiner.lines).entry(None).or_default().is_busy = true;
+        let earlier = OnceLock::new();
+        let turn = Turn { joiner, validator: None, batch: &earlier };
+        thread::scope(|scope| {
+            for id in 0..4 {
+                scope.spawn(move || {
+                    let question = Question { target: format!("/api/v2/records/{id}"), body: None };
+                    let batch = client.ask_together(None, client, std::slice::from_ref(&question));
+                    assert!(batch.get().unwrap().as_ref().unwrap()[&question].is_some());
+                });
+            }
+            while lock(&joiner.lines)[&None].questions.len() < 4 {
+                thread::yield_now();
+            }
+            drop(turn);
+        });
+        assert_eq!(stub.asked().len(), 1);
+    }
+}

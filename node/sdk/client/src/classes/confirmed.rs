@@ -12,7 +12,7 @@ use cairn_api_types::ClassVersion;
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::class::{Class, RegisterRules};
 
-use crate::{Client, Error, Fault, Origin, Result, TermsError, TransactionId};
+use crate::{Client, Error, Fault, Origin, Result, TermsError, TransactionId, bulk::Word};
 
 /// How long a confirmed version counts as the current one, unless a validator names a later one.
 const CURRENT_FOR: Duration = Duration::from_secs(60);
@@ -70,7 +70,7 @@ impl Client {
     /// The current version of a class, if that is later than this one.
     pub(crate) fn later_version(&self, own: &Class) -> Result<Option<Class>> {
         let name = &own.name;
-        let current = self.class_of_snapshot(name, || {
+        let current = self.class_of_snapshot(name, Word::Confirmed, || {
             let found = self.listed_class(name, None)?;
             let listed = self.parsed_class(Some(found))?.expect("the class was found");
             let current = self.confirmed_current_class(name, listed)?;

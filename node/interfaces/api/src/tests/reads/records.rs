@@ -279,3 +279,52 @@ async fn answers_have_the_state_and_the_unit_of_an_asset() {
     ];
     expect(&register.world, &table).await;
 }
+
+#[tokio::test]
+async fn reads_in_bulk_get_the_answers_of_their_own_routes() {
+    let register = Register::new();
+    let world = &register.world;
+    let id = register.create(json!({"plate": "BN-1"})).id;
+    let targets = [
+        format!("/api/v1/transactions/{id}"),
+        format!("/api/v2/assets/{id}?holders=0"),
+        format!("/api/v2/assets/{id}/standing"),
+        format!("/api/v2/assets/{id}/descendants"),
+        "/api/v2/classes/car".to_owned(),
+        format!("/api/v2/classes/car/freezes?asset_id={id}"),
+        format!("/api/v2/records/{id}?revision=1"),
+        format!("/api/v2/records/{id}?revision=2"),
+        format!("/api/v2/idempotency-keys/{}/{id}", public(1)),
+        format!("/api/v2/outputs?asset_id={id}&spent=false"),
+    ];
+    let read =
+        async |reads: Value| world.post("/api/v2/reads", json!({"reads": reads}).to_string()).await;
+    // An answer ends early on a slow machine.
+    let mut answers = Vec::new();
+    while answers.len() < targets.len() {
+        let rest = targets[answers.len()..].iter().map(|target| json!({"target": target}));
+        answers.extend(read(rest.collect()).await.json()["answers"].as_array().unwrap().clone());
+    }
+    for (target, answer) in targets.iter().zip(answers) {
+        let alone = world.get(target).await;
+        assert_eq!(answer["status"], alone.status.as_u16(), "{target}");
+        assert!(alone.status == 404 || answer["body"] == alone.json(), "{target}: {answer}");
+    }
+
+    let wanted = json!({"class": "car", "data": {"plate": "bn-1"}});
+    let claims = read(json!([{"target": "/api/v2/claims", "body": wanted}])).await.json();
+    assert_eq!(claims["answers"][0]["body"]["claims"], json!([2]));
+
+    for refused in [
+        json!({"target": "/api/v2/transactions", "body": {}}),
+        json!({"target": "/api/v2/reads", "body": {"reads": []}}),
+        json!({"target": "/api/v2/outputs?spent=false"}),
+        json!({"target": "/api/v2/records/count"}),
+        json!({"target": format!("/api/v2/records/{id}?certified=true")}),
+        json!({"target": "no path"}),
+    ] {
+        assert_eq!(read(json!([refused])).await.json()["answers"][0]["status"], 400, "{refused}");
+    }
+    let too_many = vec![json!({"target": "/api/v2/classes/car"}); 1001];
+    assert_eq!(read(too_many.into()).await.status, 400);
+}
