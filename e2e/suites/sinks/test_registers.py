@@ -227,6 +227,17 @@ def test_sql_has_the_status_of_the_api(database: Database, tmp_path: Path) -> No
         query = f"SELECT amount, withdrawn, late FROM {schema}.retirements WHERE amount < 10 ORDER BY height"
         assert database.rows(query) == [(3, False, False), (1, False, True), (7, True, False)]
 
+    # Above the default of `jit_above_cost`, PostgreSQL compiles a query, which takes longer than running it.
+    copy = "jsonb_populate_record(a, jsonb_build_object('id', id || n))"
+    for first, last in [(1, 30), (31, 1000)]:
+        numbers = f"generate_series({first}, {last}) n"
+        database.rows(
+            f"INSERT INTO cairn.assets SELECT ({copy}).* FROM cairn.assets a, {numbers} WHERE id = %s", good
+        )
+        database.rows("ANALYZE")
+        [plan] = database.value("EXPLAIN (FORMAT JSON) SELECT * FROM cairn.statuses WHERE class = 'lot'")
+        assert plan["Plan"]["Total Cost"] < 10_000
+
 
 def test_streams_and_webhooks_select_what_happens_to_a_key_an_asset_or_a_class(
     story: Story, tmp_path: Path
