@@ -24,7 +24,7 @@ export async function readWhole<T>(http: Http, path: string, given: object = {})
 }
 
 export function checkWhole({ unseen }: { unseen?: Api['Unseen'] }): void {
-  if (!unseen) return
+  if (!unseen?.erased && !unseen?.sealed && !unseen?.malformed) return
   const why = 'the filter could not see some rows, whose fields are erased, sealed or malformed'
   const message = `this answer may be incomplete: ${why}; read without the filter, or set allowPartial`
   throw new Rejected(message, { code: 'INCOMPLETE' })

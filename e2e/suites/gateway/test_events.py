@@ -61,12 +61,75 @@ class Events(Shipping):
         refusal = self.api.ask("POST", "assets", {"issuer": "office", "data": {"a": {"$Cairn": 1}}})
         self.assertEqual(refusal.problem[1], "KEY_NAME")
 
-    def test_a_name_with_dots_does_not_carry_a_sealed_field_in_clear(self) -> None:
+    def test_a_name_with_dots_is_nested_and_sealed_or_refused(self) -> None:
         self.api.post("accounts/office/reader-key", {})
-        self.declared("deals", sealed=[{"field": "data.deal.price", "readers": ["office"]}])
-        creation = {"issuer": "office", "data": {"deal.price": 7}}
-        for more in ({"class": "deals"}, {"seal": [{"field": "data.deal.price", "readers": ["office"]}]}):
-            self.assertEqual(self.api.ask("POST", "assets", creation | more).status, 400)
+        sealed = [{"field": "data.deal.price", "readers": ["office"]}]
+        self.declared("deals", sealed=sealed)
+        for number, more in enumerate(({"class": "deals"}, {"seal": sealed})):
+            creation = {"issuer": "office", "data": {"deal.price": "SECRET", "deal.id": 1}} | more
+            first, again = (self.api.ask("POST", "assets", creation, f"deal {number}") for _ in range(2))
+            self.assertEqual((first.status, again.text), (200, first.text))
+            path = f"transactions/{first.json['asset_id']}"
+            self.assertNotIn("SECRET", json.dumps(self.query(path)))
+            self.assertEqual(self.api.get(f"{path}?reader=office")["data"], {"deal": {"price": "SECRET"}, "deal.id": 1})
+            twice = creation | {"data": {"deal.price": "SECRET", "deal": {"price": 1}}}
+            self.assertIn("would be sent in clear", self.api.ask("POST", "assets", twice).json["detail"])
+
+    def test_an_attribute_of_otlp_is_sealed_and_a_faulty_record_keeps_its_id(self) -> None:
+        self.api.post("accounts/office/reader-key", {})
+        self.declared("attributes", sealed=[{"field": "data.attributes.user.email", "readers": ["office"]}])
+
+        def record(uid: str, **more: Json) -> Json:
+            pairs = {"log.record.uid": uid, "user.email": "SECRET"}
+            return {"attributes": [{"key": key, "value": {"stringValue": it}} for key, it in pairs.items()]} | more
+
+        def ship(*records: Json) -> list[int]:
+            logs = {"resourceLogs": [{"scopeLogs": [{"logRecords": records}]}]}
+            return self.counts(self.ship("attributes", json.dumps(logs), "attributes.log.record.uid"))
+
+        good, bad = record("a", severityNumber="SEVERITY_NUMBER_INFO"), record("b", traceId="zz")
+        self.assertEqual([ship(good, bad), ship(bad), ship(good)], [[1, 0, 1], [0, 0, 1], [0, 1, 0]])
+        self.assertEqual(self.counts(self.ship("attributes", "{}")), [0, 0, 0])
+        rows = self.rows("attributes")
+        self.assertEqual([row["attributes"]["log.record.uid"] for row in rows], ["a", "b"])
+        self.assertEqual([row["attributes"]["user"]["email"]["sealed"] for row in rows], ["cairn/1"] * 2)
+        self.assertNotIn("SECRET", json.dumps([rows, self.stand_ins("attributes")]))
+
+    def test_a_bad_element_costs_one_event_and_a_broken_list_is_quoted_whole(self) -> None:
+        self.declared("elements")
+        events = [json.dumps({"seq": seq, "text": "x" * 400}) for seq in range(200)]
+        array = "[" + ",".join([events[0], '{"seq": 1, "v": NaN}', *events[2:]]) + "]"
+        self.assertEqual(self.counts(self.ship("elements", array, "seq")), [199, 0, 1])
+        self.assertEqual(self.counts(self.ship("elements", f'{{"items": {array}}}', "seq", "&list=items")), [0, 199, 1])
+        [(data, stand_in)] = self.stand_ins("elements")
+        self.assertEqual((data["seq"], stand_in["events"], stand_in.get("estimated")), (1, 1, None))
+        broken = ",".join(['{"seq": 1, "v": "cut', *events[2:]]) + "]"
+        self.assertEqual(self.counts(self.ship("elements", f"[{events[0]},{broken}", "seq"))[:2], [0, 1])
+        pieces = [it["original"]["text"] for _, it in self.stand_ins("elements") if it.get("estimated")]
+        self.assertEqual(sum(map(len, pieces)), len(broken))
+
+    def test_a_filter_is_refused_only_if_no_row_has_its_value(self) -> None:
+        self.declared("roles", data_schema={"properties": {"user": {"properties": {"role": {"enum": ["a"]}}}}})
+        self.assertEqual(self.counts(self.ship("roles", '{"user.role": "root"}')), [1, 0, 0])
+        for path in ('asset."user.role"', "asset.user.role"):
+            self.assertEqual(self.rows("roles", filter=f'{path} = "root"'), [{"user.role": "root"}])
+        query = urlencode({"class": "roles", "filter": 'asset.user.role = "Root"'})
+        self.assertEqual(request(self.ledger.ports[0], "GET", f"/api/v2/assets?{query}").status, 400)
+
+    def test_a_certified_count_by_time_names_the_stand_ins_and_fails_for_an_illegible_time(self) -> None:
+        timed = {"required": ["time"], "properties": {"time": {"type": "string", "format": "date-time"}}}
+        trust = [f"--url={self.ledger.urls}", "--certified", f"--genesis={self.ledger.folder}/genesis.json"]
+        for name, schema in (("declared-time", timed), ("undeclared-time", {})):
+            self.declared(name, data_schema=schema)
+            count = ["query", "assets", "--count", f"--class={name}", '--filter=asset.time > "2027-01-04T09:00:00Z"']
+            self.ship(name, '{"time": "2027-01-04 09:30:00 +0000"}\n{"time": "2027-01-04 09:30:00 +0100"}\nx')
+            self.rows(name)
+            done = run(*count, *trust)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertRegex(done.stdout, r"^1\n.*stand-ins")
+            self.ship(name, '{"time": "04/Jan/2027:09:30:00"}')
+            self.rows(name)
+            self.assertIn("malformed", run(*count, *trust).stderr)
 
     def test_arrays_lines_and_gzip_get_in(self) -> None:
         self.declared("forms")
@@ -102,7 +165,7 @@ class Events(Shipping):
         self.assertEqual(self.counts(self.ship("cuts", '{"n":1}{"n":2}')), [2, 0, 0])
         indented = '{\n "n": %d,\n "parts": [\n  {"id": 1},\n  {"id": 2}\n ]\n}\n'
         self.assertEqual(self.counts(self.ship("cuts", indented % 3 + indented % 4)), [2, 0, 0])
-        self.assertEqual(self.counts(self.ship("cuts", '[{"n":5},{"b":"cut,{"c":3},{"d":4}]')), [1, 0, 1])
+        self.assertEqual(self.counts(self.ship("cuts", '[{"n":5},{"b":"cut,{"c":3},{"d":4}]')), [1, 0, 3])
         envelope = {"kind": "EventList", "items": [{"n": n, "text": "x" * 200} for n in range(6, 406)]}
         self.assertEqual(self.counts(self.ship("cuts", json.dumps(envelope), "n", "&list=items")), [400, 0, 0])
         self.assertCountEqual([row.get("n") for row in self.rows("cuts")], [None, *range(1, 406)])
