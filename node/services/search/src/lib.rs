@@ -306,7 +306,9 @@ impl Search {
         contradiction: &Contradiction,
         selection: &Selection,
     ) -> Result<bool, SearchError> {
-        let Some(condition) = contradiction.refutation.clone() else { return Ok(false) };
+        let Some(condition) = contradiction.refutation.as_deref().cloned() else {
+            return Ok(false);
+        };
         let labels = selection.labels.iter().filter(|label| matches!(label, Label::Class(_)));
         let whole_class = Selection {
             labels: labels.cloned().collect(),

@@ -36,7 +36,7 @@ pub struct Contradiction {
     /// The cause and the remedy.
     pub why: String,
     /// What a row would have to match to show that the query can be meant.
-    pub(crate) refutation: Option<Condition>,
+    pub(crate) refutation: Option<Box<Condition>>,
 }
 
 impl Selection {
@@ -63,11 +63,15 @@ impl Selection {
 
 impl Contradiction {
     fn of_field(path: &Path, why: String) -> Self {
-        Self { parameter: "filter", why, refutation: Some(Condition::Exists(path.clone())) }
+        Self {
+            parameter: "filter",
+            why,
+            refutation: Some(Box::new(Condition::Exists(path.clone()))),
+        }
     }
 
     fn of_value(path: &Path, comparison: &Comparison, why: String) -> Self {
-        let refutation = Some(Condition::Compare(path.clone(), comparison.clone()));
+        let refutation = Some(Box::new(Condition::Compare(path.clone(), comparison.clone())));
         Self { parameter: "filter", why, refutation }
     }
 

@@ -127,3 +127,20 @@ fn compared(creation: &Parsed, decimals: Decimals) -> [(&'static str, Json); 5] 
         ("kind", kind.into()),
     ]
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_name_with_dots_equals_the_nested_field_that_sealing_has_made_of_it() {
+        let file = Json::from(json!({"user.email": "a", "user.name": "bob"}));
+        for (email, expected) in [("a", ""), ("b", "data.user.email")] {
+            let ledger = Json::from(json!({"user": {"email": email}, "user.name": "bob"}));
+            let fields = of_values("data", &file, &ledger).into_iter().map(|it| it.field);
+            assert_eq!(String::from_iter(fields), expected);
+        }
+    }
+}
