@@ -5,8 +5,10 @@ use std::rc::Rc;
 
 use super::{
     cells::{Cell, Origin, Row},
-    numbers::{Decimal, is_currency, rare_number},
+    names::lists,
+    numbers::{is_currency, is_rare_number},
     options::quoted,
+    signs::{around_digits, without_sign},
     values::is_missing,
 };
 
@@ -37,10 +39,8 @@ struct Money<'a> {
 impl<'a> Money<'a> {
     fn of(cell: &'a Cell) -> Option<Self> {
         let Cell::Text(text, _) = cell else { return None };
-        let is_digit = |c: char| c.is_ascii_digit();
-        let (front, rest) = text.split_at(text.find(is_digit)?);
-        let (digits, back) = rest.split_at(rest.rfind(is_digit)? + 1);
-        let (front, back, minus_signs) = crate::signs::without_sign(front, back);
+        let (front, digits, back) = around_digits(text)?;
+        let (front, back, minus_signs) = without_sign(front, back);
         let (currency, is_attached) = match (front.trim_matches(['-', '−', ' ']), back.trim()) {
             (currency, "") => (currency, !front.ends_with(char::is_whitespace)),
             ("", currency) => (currency, false),
@@ -52,8 +52,7 @@ impl<'a> Money<'a> {
             && is_attached;
         let has_leading_point = front.ends_with('.');
         let number = format!("{}{digits}", "-".repeat(minus_signs));
-        let is_number = Decimal::ALL.iter().any(|mark| rare_number(&number, *mark).is_some());
-        (is_number && is_currency(currency) && !is_code && !has_leading_point)
+        (is_rare_number(&number) && is_currency(currency) && !is_code && !has_leading_point)
             .then_some(Self { currency, number })
     }
 }
@@ -64,7 +63,7 @@ pub(super) fn codes(text: &str) -> Vec<&'static str> {
         return vec![code];
     }
     let text = text.trim_end_matches('.').to_lowercase();
-    let symbol = SYMBOLS.iter().find(|(names, _)| names.split(' ').any(|name| name == text));
+    let symbol = SYMBOLS.iter().find(|(names, _)| lists(names, &text));
     symbol.map_or_else(Vec::new, |(_, codes)| codes.split(' ').collect())
 }
 
@@ -101,9 +100,7 @@ pub(super) fn format_of(shown: &str) -> Option<Rc<str>> {
 /// The advice for a column with nothing but amounts, of which some have a currency.
 pub(super) fn advice(cells: &[(u64, &Cell)], column: &str) -> Option<String> {
     let is_amount = |cell: &Cell| {
-        Money::of(cell).is_some()
-            || is_missing(cell.shown())
-            || Decimal::ALL.iter().any(|mark| rare_number(cell.shown(), *mark).is_some())
+        Money::of(cell).is_some() || is_missing(cell.shown()) || is_rare_number(cell.shown())
     };
     let (_, example) = cells.iter().find(|(_, cell)| Money::of(cell).is_some())?;
     cells.iter().all(|(_, cell)| is_amount(cell)).then(|| {

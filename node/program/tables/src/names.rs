@@ -63,8 +63,7 @@ pub(super) fn meaning(name: &str) -> Meaning {
 /// Whether a text is a common name of a column.
 pub(super) fn is_usual_name(text: &str) -> bool {
     let text = text.to_lowercase();
-    let lists = [ENDINGS, IDENTIFIERS, QUANTITIES, DATES, OTHERS];
-    lists.iter().flat_map(|list| list.split_whitespace()).any(|known| known == text)
+    [ENDINGS, IDENTIFIERS, QUANTITIES, DATES, OTHERS].iter().any(|list| lists(list, &text))
 }
 
 /// Whether a list with blanks between its words has this one.

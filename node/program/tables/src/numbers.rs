@@ -1,7 +1,7 @@
 //! Numbers in text files, which are written as a country does. Their spelling in JSON is part of an asset's
 //! id, and must never change.
 
-use super::signs::with_leading_minus;
+use super::{names::lists, signs::with_leading_minus};
 
 /// The most digits before the decimals that other programs keep. Longer numbers are identifiers.
 const WHOLE_DIGITS_MAX: usize = 15;
@@ -29,6 +29,14 @@ impl Decimal {
             Self::Comma => ',',
         }
     }
+}
+
+pub(super) fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+pub(super) fn is_rare_number(value: &str) -> bool {
+    Decimal::ALL.iter().any(|decimal| rare_number(value, *decimal).is_some())
 }
 
 pub(super) fn is_number(value: &str) -> bool {
@@ -65,8 +73,7 @@ pub(super) fn rare_number(value: &str, decimal: Decimal) -> Option<String> {
 }
 
 pub(super) fn is_currency(text: &str) -> bool {
-    let text = text.trim().trim_end_matches('.').to_lowercase();
-    CURRENCIES.split_whitespace().any(|known| known == text)
+    lists(CURRENCIES, &text.trim().trim_end_matches('.').to_lowercase())
 }
 
 /// The number of a value that a flag says is one: it may have any digits, an exponent, a plus sign, and the minus signs
@@ -144,7 +151,6 @@ fn parts(value: &str, decimal: Decimal) -> Option<(&str, String, Option<&str>)> 
         None => (digits, None),
     };
     let whole = without_groups(whole, decimal)?;
-    let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     (is_digits(&whole) && fraction.is_none_or(is_digits)).then_some((sign, whole, fraction))
 }
 

@@ -13,8 +13,8 @@ use cairn_ledger::class::{Comparison, UniqueField};
 use unicode_normalization::UnicodeNormalization;
 
 pub use self::encodings::{has_lost_characters, recoded_keys};
-use self::numbers::{is_digits, lost_digits};
-use super::{cells::Cell, options::quoted};
+use self::numbers::lost_digits;
+use super::{cells::Cell, names::lists, numbers::is_digits, options::quoted};
 
 /// What word processors write for a hyphen.
 const DASHES: [&str; 6] = ["–", "—", "‐", "‑", "‒", "−"];
@@ -120,7 +120,7 @@ fn percentages(text: &str) -> Vec<String> {
 
 /// All words for the boolean that a text is.
 fn booleans(text: &str) -> Option<&'static str> {
-    BOOLEANS.into_iter().find(|words| words.split(' ').any(|word| word == text))
+    BOOLEANS.into_iter().find(|words| lists(words, text))
 }
 
 #[cfg(test)]

@@ -16,9 +16,10 @@ pub(super) use self::dates::{kind_of_dates, may_be_codes, orders_of, unread_date
 use super::{
     cells::{Cell, Origin},
     days::{DateOrder, DateStyle, plain_date},
-    names::Meaning,
+    names::{Meaning, lists},
     numbers::{
-        Decimal, decimal_text, in_digits, is_number, is_shortened, rare_number, stated_number,
+        Decimal, decimal_text, in_digits, is_digits, is_number, is_rare_number, is_shortened,
+        rare_number, stated_number,
     },
     schema::FieldType,
     signs::without_side,
@@ -277,7 +278,7 @@ fn is_boolean(text: &str) -> bool {
 
 /// Whether a text is like `01067`.
 fn is_padded(text: &str) -> bool {
-    text.len() > 1 && text.starts_with('0') && text.bytes().all(|byte| byte.is_ascii_digit())
+    text.len() > 1 && text.starts_with('0') && is_digits(text)
 }
 
 fn kind_of_all(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
@@ -321,14 +322,16 @@ fn kind_of_all(cells: &[(u64, &Cell)], hints: Hints) -> Result<Kind, Doubt> {
     }
 }
 
+/// Whether a text may be the number that a spreadsheet has for a recent day.
+fn is_serial(text: &str) -> bool {
+    let days = text.split(['.', ',']).next().and_then(|days| days.parse().ok());
+    days.is_some_and(|days| RECENT_DAYS.contains(&days))
+}
+
 fn check_not_day_numbers(cells: &[(u64, &Cell)], hints: Hints) -> Result<(), Doubt> {
-    let is_serial = |(_, cell): &(u64, &Cell)| {
-        let days = cell.shown().split(['.', ',']).next().and_then(|days| days.parse().ok());
-        days.is_some_and(|days| RECENT_DAYS.contains(&days))
-    };
     if let [(row, first), ..] = cells
         && hints.meaning == Meaning::Date
-        && cells.iter().all(is_serial)
+        && cells.iter().all(|(_, cell)| is_serial(cell.shown()))
     {
         return Err(Doubt::or_number((*row, first.shown()), SERIAL));
     }
@@ -362,8 +365,7 @@ fn kind_of_texts(texts: &[Text<'_>], hints: Hints, is_text: bool) -> Result<Kind
         return Ok(kind);
     }
     check_not_shortened(texts, hints)?;
-    let is_rare = |text: &str| Decimal::ALL.iter().any(|it| rare_number(text, *it).is_some());
-    match (texts.iter().any(|it| is_number(it.1)), texts.iter().all(|it| is_rare(it.1))) {
+    match (texts.iter().any(|it| is_number(it.1)), texts.iter().all(|it| is_rare_number(it.1))) {
         (true, true) => {
             let decimal = decimal_of(texts, hints, rare_number)?;
             identifiers(texts, decimal, hints).map_or(Ok(Kind::Number(decimal)), Err)
@@ -386,7 +388,7 @@ fn begins_as_text(cells: &[(u64, &Cell)], hints: Hints) -> bool {
 
 fn is_error(text: &str) -> bool {
     let is_too_narrow = text.len() > 3 && text.bytes().all(|byte| byte == b'#');
-    text.starts_with('#') && (is_too_narrow || ERRORS.split_whitespace().any(|it| it == text))
+    text.starts_with('#') && (is_too_narrow || lists(ERRORS, text))
 }
 
 fn is_stated_number(text: &str) -> bool {

@@ -3,6 +3,7 @@
 use jiff::civil::Date;
 
 use super::{DateOrder, DateStyle, Years, clock::Clock, names};
+use crate::numbers::is_digits;
 
 /// Longer texts are no dates, and are not searched for one.
 const BYTES_MAX: usize = 100;
@@ -115,7 +116,6 @@ fn with_month(text: &str, DateStyle { order, years }: DateStyle) -> Option<Date>
 }
 
 fn of_parts([year, month, day]: [&str; 3], years: Years) -> Option<Date> {
-    let is_digits = |it: &str| it.bytes().all(|byte| byte.is_ascii_digit());
     if ![year, month, day].into_iter().all(is_digits) || month.len() > 2 || day.len() > 2 {
         return None;
     }

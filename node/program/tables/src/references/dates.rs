@@ -8,8 +8,11 @@ use jiff::{
     civil::{Date, date},
 };
 
-use super::{are_of_one_series, numbers::is_digits};
-use crate::days::names::{MONTHS, month};
+use super::are_of_one_series;
+use crate::{
+    days::names::{MONTHS, month},
+    numbers::is_digits,
+};
 
 /// The day that spreadsheets number 0.
 const EPOCH: Date = date(1899, 12, 30);

@@ -1,6 +1,6 @@
 //! References that a spreadsheet takes for numbers. All texts are in capitals.
 
-use crate::numbers::{Decimal, in_digits, stated_number};
+use crate::numbers::{Decimal, in_digits, is_digits, stated_number};
 
 /// The digits of a number that a spreadsheet keeps. It writes zeros for the others.
 const KEPT_DIGITS: usize = 15;
@@ -47,10 +47,6 @@ pub(super) fn lost_digits(text: &str) -> &str {
         return "";
     }
     text.trim_start_matches('0').get(KEPT_DIGITS..).unwrap_or_default()
-}
-
-pub(super) fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn of_whole(digits: &str) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::{Doubt, Hints, Kind, RECENT_DAYS, SERIAL, Text, is_missing};
+use super::{Doubt, Hints, Kind, SERIAL, Text, is_missing, is_serial};
 use crate::{
     cells::Cell,
     days::{DateOrder, DateStyle, Years, date, fraction, plain_date},
@@ -158,14 +158,13 @@ fn stated_dates(texts: &[Text<'_>], style: DateStyle) -> Result<Kind, Doubt> {
     };
     let name = style.order.name();
     let orders = stated_orders(texts);
-    let days = other.1.split(['.', ',']).next().and_then(|days| days.parse().ok());
     let doubt = if (DateStyle { years: Years::ANY, ..style }).read(other.1).is_some() {
         let what =
             format!("can be in two centuries: {name},1950 in --date means the years 1950 to 2049");
         Doubt::of(other, &what)
     } else if !orders.is_empty() {
         Doubt::or_date(other, "is a date in another order than that of --date", &orders)
-    } else if days.is_some_and(|days| RECENT_DAYS.contains(&days)) {
+    } else if is_serial(other.1) {
         Doubt::of(other, SERIAL)
     } else {
         Doubt::of(other, &format!("is no date in the order {name}, which --date asks for"))

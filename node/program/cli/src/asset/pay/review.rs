@@ -4,13 +4,16 @@ use std::{collections::HashMap, path::Path, rc::Rc};
 
 use cairn_base::exit::Failure;
 use cairn_client::{Decimals, Difference, Height, TransactionId, ledger::condition::Fingerprint};
-use cairn_tables::{Doubts, Plan, RowRange, UnitColumn};
+use cairn_tables::{Plan, RowRange, UnitColumn};
 
 use super::{
     batch, other_flags, references,
     rows::{Payment, Status},
 };
-use crate::{asset::table::Faults, console::print::harmless, context::names::AssetName};
+use crate::{
+    asset::table::{self, Faults},
+    context::names::AssetName,
+};
 
 /// The most values of `--asset-column`. Each takes several requests.
 const ASSETS_MAX: usize = 200;
@@ -126,11 +129,6 @@ impl Request<'_> {
     pub(super) fn calls_new(&self, row: u64) -> bool {
         self.new.iter().any(|rows| rows.contains(row))
     }
-
-    fn stop(&self, doubts: Vec<String>) -> Failure {
-        let doubts = Doubts(doubts.iter().map(|doubt| harmless(doubt)).collect());
-        Failure::general(format!("{}: {doubts}", self.file.display()))
-    }
 }
 
 impl Review {
@@ -209,7 +207,7 @@ impl Review {
             }
             if known.len() == ASSETS_MAX {
                 let many = format!("column {:?} names more than {ASSETS_MAX} assets", column.name);
-                return Err(request.stop(vec![format!("{many}: divide the file")]));
+                return Err(table::stop(request.file, &[format!("{many}: divide the file")]));
             }
             let named = named_asset(value, ledger)?;
             let asset = match named {
@@ -251,7 +249,7 @@ impl Review {
                 doubts.extend(column.check(&cells, &asset.names).err());
             }
         }
-        if doubts.is_empty() { Ok(()) } else { Err(request.stop(doubts)) }
+        if doubts.is_empty() { Ok(()) } else { Err(table::stop(request.file, &doubts)) }
     }
 }
 
