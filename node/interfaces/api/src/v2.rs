@@ -37,6 +37,7 @@ pub(crate) mod erasures;
 mod federation;
 mod feed;
 mod filters;
+mod funds;
 mod idempotency;
 mod lineage;
 mod links;
@@ -95,6 +96,7 @@ pub(super) fn documented_routes() -> Vec<(&'static str, MethodRouter<Arc<Api>>)>
         ("/api/v2/classes/{name}", get(classes::one)),
         ("/api/v2/lookups", post(lookups::many)),
         ("/api/v2/reads", post(bulk::many)),
+        ("/api/v2/funds", post(funds::many)),
         ("/api/v2/unique-values", get(classes::unique_value).post(classes::unique_values)),
         ("/api/v2/motion-votes", get(motions::votes)),
         ("/api/v2/policy", get(policy::in_force)),

@@ -23,6 +23,8 @@ mod events;
 mod federation;
 #[doc(hidden)]
 pub mod feed;
+#[doc(hidden)]
+pub mod funds;
 pub mod links;
 #[doc(hidden)]
 pub mod lookup;

@@ -6,6 +6,7 @@ use axum::http::Method;
 const READS_BY_POST: &[&str] = &[
     "/api/v2/lookups",
     "/api/v2/reads",
+    "/api/v2/funds",
     "/api/v2/receipts/verify",
     "/api/v2/claims",
     "/api/v2/unique-values",

@@ -39,7 +39,9 @@ async fn without_a_quorum_only_stored_facts_and_old_data_are_served() {
             assert_eq!(reply.status, *stale, "{path}: {}", reply.text);
         }
         assert_eq!(world.get("/api/v2/stream").await.status, 503);
-        assert_eq!(world.post("/api/v2/lookups", "{}".to_owned()).await.status, 503);
+        for path in ["/api/v2/lookups", "/api/v2/funds"] {
+            assert_eq!(world.post(path, "{}".to_owned()).await.status, 503);
+        }
     }
     *world.others.0.lock() = Some(Height(1));
     assert_eq!(world.get(&format!("/api/v2/transactions/{absent}")).await.status, 404);

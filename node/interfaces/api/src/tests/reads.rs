@@ -14,6 +14,7 @@ mod accounts;
 mod assets;
 mod catalog;
 mod costs;
+mod funds;
 mod mistakes;
 mod openapi;
 mod records;

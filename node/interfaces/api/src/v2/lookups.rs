@@ -9,7 +9,7 @@ use axum::{
 };
 use cairn_api_types::{
     Output, Problem, Report,
-    lookup::{LOOKUP_MAX, Lookup, LookupResult},
+    lookup::{LOOKUP_MAX, Lookup, LookupKey, LookupResult},
 };
 use cairn_ledger::{
     block::Place,
@@ -26,10 +26,10 @@ use super::{openapi::CommonFailures, parameters::QueryParameters, respond};
 use crate::{Api, ApiState, body::require_json, error::ApiError, with_height};
 
 /// Maximum size of a body in bytes.
-const BODY_BYTES_MAX: usize = 1024 * 1024;
+pub(super) const BODY_BYTES_MAX: usize = 1024 * 1024;
 
 /// An answer gets no further transaction once it has so many bytes of them.
-const SHOWN_BYTES_MAX: usize = 4 << 20;
+pub(super) const SHOWN_BYTES_MAX: usize = 4 << 20;
 
 /// What an output counts for in that limit, without its owners and for each of them.
 const OUTPUT_PART_BYTES: usize = 256;
@@ -95,6 +95,15 @@ fn parse_lookup(body: &[u8]) -> Result<Lookup, ApiError> {
     Ok(lookup)
 }
 
+/// The id and the block of the transaction that has used each key.
+pub(super) fn reports_of_keys(
+    query: &Query,
+    keys: &[LookupKey],
+    as_of: Height,
+) -> Result<Vec<Option<Report>>, StoreError> {
+    Reader { query, as_of, room: 0, pruned_outputs: Vec::new() }.reports_by_key(keys)
+}
+
 /// Reads one answer.
 struct Reader<'a> {
     query: &'a Query,
@@ -108,14 +117,15 @@ impl Reader<'_> {
     fn look_up(mut self, lookup: &Lookup) -> Result<LookupAnswer, StoreError> {
         let as_of = self.as_of;
         let reports_by_id = self.reports(&Vec::from_iter(lookup.ids.iter().copied().map(Some)))?;
-        // The state has a row for each used key. The transaction that has used the key counts as the row's spender.
-        let rows = lookup
-            .idempotency_keys
-            .iter()
-            .map(|key| IdempotencyKey { payer: key.payer, hash: key.key }.row());
-        let reports_by_key = self.reports(&self.query.spenders(rows.collect(), as_of)?)?;
+        let reports_by_key = self.reports_by_key(&lookup.idempotency_keys)?;
         let result = LookupResult { ids: reports_by_id, idempotency_keys: reports_by_key, as_of };
         Ok(LookupAnswer { result, pruned_outputs: self.pruned_outputs })
+    }
+
+    fn reports_by_key(&mut self, keys: &[LookupKey]) -> Result<Vec<Option<Report>>, StoreError> {
+        // The state has a row for each used key. The transaction that has used the key counts as the row's spender.
+        let rows = keys.iter().map(|key| IdempotencyKey { payer: key.payer, hash: key.key }.row());
+        self.reports(&self.query.spenders(rows.collect(), self.as_of)?)
     }
 
     fn reports(

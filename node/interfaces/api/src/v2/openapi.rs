@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use utoipa::{IntoResponses, OpenApi};
 
 use super::{
-    accounts, assets, batch, blocks, bulk, classes, digests, erasures, federation, feed,
+    accounts, assets, batch, blocks, bulk, classes, digests, erasures, federation, feed, funds,
     idempotency, lineage, links, lookups, motions, moves, parameters::QueryParameters, policy,
     receipts, records, related, select, standing, stream, transactions,
 };
@@ -122,6 +122,7 @@ const SEARCH_ROUTES: [&str; 12] = [
         classes::unique_values,
         lookups::many,
         bulk::many,
+        funds::many,
         policy::in_force,
         policy::votes,
         policy::proposals,
