@@ -1,5 +1,7 @@
 //! What the calls of the Rust library cost in requests and blocks, and that each payment of a chain is made once.
 
+mod payers;
+
 use std::{
     collections::BTreeSet,
     fs,

@@ -226,7 +226,9 @@ fn of_payment(error: PaymentError, scale: Decimals) -> Rejection {
         Payment::MergeFailed(Error::OutcomeUnknown { .. }) | Payment::Contended(_) => {
             Rejection::own(LEDGER_UNAVAILABLE, detail)
         }
-        Payment::RequestEnded | Payment::KeyUnread(_) => Rejection::own(LEDGER_UNAVAILABLE, detail),
+        Payment::RequestEnded | Payment::KeyUnread(_) | Payment::Panicked => {
+            Rejection::own(LEDGER_UNAVAILABLE, detail)
+        }
         Payment::MergeFailed(cause) | Payment::HeightUnknown(cause) => cause.into(),
         _ => Rejection::own(NOT_POSSIBLE, detail),
     }

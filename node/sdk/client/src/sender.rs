@@ -11,7 +11,7 @@ use cairn_api_types::{Report, TransactionStatus};
 use cairn_ledger::transaction::claimed_id;
 
 use crate::{
-    Client, Height, Wait,
+    Client, Height, Notice, Parsed, TransactionId, Wait,
     batches::{batches, lines},
     http::{BodyKind, Request, Response},
 };
@@ -100,6 +100,23 @@ impl Client {
 
     /// Posts transactions as one list, and waits for their decisions.
     pub(crate) fn send_list(&self, transactions: &[impl AsRef<[u8]>]) -> ListAnswer {
+        self.post_list(transactions, |at| claimed_id(transactions[at].as_ref()))
+    }
+
+    /// The same for transactions whose ids are known.
+    pub(crate) fn send_parsed_list(&self, transactions: &[&Parsed]) -> ListAnswer {
+        let texts = Vec::from_iter(transactions.iter().map(|it| &it.bytes()[..]));
+        transactions.iter().for_each(|it| self.notify(&Notice::Sending(it.id())));
+        let answer = self.post_list(&texts, |at| Some(transactions[at].id()));
+        transactions.iter().for_each(|it| self.notify(&Notice::SendingEnded(it.id())));
+        answer
+    }
+
+    fn post_list(
+        &self,
+        transactions: &[impl AsRef<[u8]>],
+        id_at: impl Fn(usize) -> Option<TransactionId>,
+    ) -> ListAnswer {
         let body = lines(transactions);
         let request =
             Request { path: Wait::Committed.path(), body: Some((BodyKind::Lines, &body)) };
@@ -110,9 +127,9 @@ impl Client {
         };
         let reports: Vec<Report> = answer.json().unwrap_or_default();
         let is_valid = reports.len() == transactions.len()
-            && reports.iter().zip(transactions).all(|(report, transaction)| {
+            && reports.iter().enumerate().all(|(at, report)| {
                 report.status != TransactionStatus::Committed
-                    || report.id.is_some() && report.id == claimed_id(transaction.as_ref())
+                    || report.id.is_some() && report.id == id_at(at)
             });
         if !is_valid {
             return ListAnswer { reports: Vec::new(), is_lost: true, response: None };

@@ -104,7 +104,8 @@ impl Client {
         }
         let answer = self.submit(transaction, wait)?;
         if answer.is_success() {
-            self.sent(&answer, transaction)
+            let id = claimed_id(transaction).unwrap_or_default();
+            self.sent(&answer, id, transferred_asset(transaction).unwrap_or(id))
         } else {
             Err(rejection(&answer, transaction))
         }
@@ -127,8 +128,17 @@ impl Client {
         transaction: &[u8],
         how: impl Into<Submission>,
     ) -> Result<Response> {
-        let Submission { wait, may_be_taken: mut is_lost, believes_conflict } = how.into();
-        let id = claimed_id(transaction).unwrap_or_default();
+        self.submit_as(claimed_id(transaction).unwrap_or_default(), transaction, how.into())
+    }
+
+    /// The same for a transaction whose id is known.
+    pub(crate) fn submit_as(
+        &self,
+        id: TransactionId,
+        transaction: &[u8],
+        how: Submission,
+    ) -> Result<Response> {
+        let Submission { wait, may_be_taken: mut is_lost, believes_conflict } = how;
         self.notify(&Notice::Sending(id));
         let answer = self.post_in_company(transaction, wait, &mut is_lost).and_then(|answer| {
             let is_conflict = || answer.error_answer().code == Some(ErrorCode::DoubleSpend);
@@ -225,9 +235,13 @@ impl Client {
     }
 
     /// The result for the answer to a transaction that was not refused.
-    pub(crate) fn sent(&self, answer: &Response, transaction: &[u8]) -> Result<Sent> {
-        let id = claimed_id(transaction).unwrap_or_default();
-        let sent = answer.json().and_then(|report| Sent::of(&report, answer, transaction));
+    pub(crate) fn sent(
+        &self,
+        answer: &Response,
+        id: TransactionId,
+        asset: TransactionId,
+    ) -> Result<Sent> {
+        let sent = answer.json().and_then(|report| Sent::reported(&report, answer, id, asset));
         let sent = sent.map_err(|error| error.leaves_unknown(id))?;
         self.advance_to(sent.height.unwrap_or(Height(0)));
         Ok(sent)
@@ -243,13 +257,21 @@ impl Sent {
 
     pub(crate) fn of(report: &Report, answer: &Response, transaction: &[u8]) -> Result<Self> {
         let id = claimed_id(transaction).unwrap_or_default();
+        Self::reported(report, answer, id, transferred_asset(transaction).unwrap_or(id))
+    }
+
+    fn reported(
+        report: &Report,
+        answer: &Response,
+        id: TransactionId,
+        asset: TransactionId,
+    ) -> Result<Self> {
         let is_committed = report.status == TransactionStatus::Committed;
         if report.id != Some(id) || !is_committed && report.status != TransactionStatus::Pending {
             let report = String::from_utf8_lossy(&answer.body).trim_end().to_owned();
             return Err(answer.invalid(Fault::Report { id, report }));
         }
         let Report { height, index, resubmitted, .. } = *report;
-        let asset = transferred_asset(transaction).unwrap_or(id);
         Ok(Self { id, asset, is_committed, height, index, resubmitted })
     }
 }

@@ -144,6 +144,10 @@ impl Client {
         self.shard_name().unwrap_or_default().to_owned()
     }
 
+    pub(crate) fn shard_count(&self) -> usize {
+        self.1.as_ref().map_or(1, |it| it.set.connections.len())
+    }
+
     pub(crate) fn index(&self) -> usize {
         self.1.as_ref().map_or(0, |it| it.index)
     }

@@ -4,14 +4,16 @@
 //!
 //! 1. With shards, `shards::writes` makes it a `PlacedRequest`: it chooses the shard, and brings the shares there.
 //! 2. It is checked, and waits as a `QueuedRequest` in the `queue` of its accounts.
-//! 3. A `round` takes all that wait. After `lookup`, `funding` and `signing`, each new one is a `SignedRequest`.
-//! 4. `sending` ends it as [`Sent`], or returns it to the queue if a rival has spent an input.
+//! 3. A `round` takes all that wait for the same accounts. The rounds of all accounts share one `reading`. After
+//!    `lookup`, `funding` and `signing`, each new request is a `SignedRequest`.
+//! 4. The rounds share a list. `sending` ends it as [`Sent`], or returns it to the queue if a rival has spent an input.
 //!
 //! A *lone transfer*, that of [`Client::transfer`], is a request of one step. It has the bytes that the other libraries
 //! write, so a repetition is recognised by its content, and not by a name. `transfer::payer` pays it where no chain can.
 
 mod ahead;
 pub mod closing;
+mod memory;
 pub mod offers;
 mod queue;
 mod queued;
@@ -20,13 +22,19 @@ mod repetition;
 mod round;
 mod step;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering::Relaxed},
+use std::{
+    panic::resume_unwind,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+        mpsc,
+    },
 };
 
+use cairn_base::clock;
 use cairn_ledger::limits::GROUP_MEMBERS_MAX;
 
+use self::queued::{Checked, QueuedRequest};
 pub(crate) use self::{
     queue::{Account, Queues},
     repetition::{RequestSecrets, Term},
@@ -36,8 +44,7 @@ pub use self::{
     step::{Change, Step},
 };
 use crate::{
-    Client, Error, PaymentError, Result, Sent, SigningKey, TermsError,
-    idempotency::key_of,
+    Client, Error, PaymentError, Result, Sent, SigningKey, TermsError, Transfer,
     terms::unread_if_denied,
     transfer::{payer::Payer, payment::Payment},
 };
@@ -99,6 +106,23 @@ impl WriteRequest {
     pub fn new(steps: Vec<Step>, name: Option<NamedRequest>) -> Self {
         Self { steps, name, end: None, returns_expired_escrows: true, recoveries_noticed: None }
     }
+
+    fn has_freeze(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.change, Change::Freeze { .. }))
+    }
+
+    /// Checks what needs no validator.
+    fn checked(self) -> Checked {
+        if self.steps.is_empty() || self.steps.iter().any(|step| step.signers.is_empty()) {
+            Checked::Ended(Err(PaymentError::NoKey.into()))
+        } else if self.steps.len() > GROUP_MEMBERS_MAX {
+            Checked::Ended(Err(TermsError::GroupSize(self.steps.len()).into()))
+        } else if self.name.as_ref().is_some_and(|name| name.key().trim().is_empty()) {
+            Checked::Ended(Err(PaymentError::BlankIdempotencyKey.into()))
+        } else {
+            Checked::Queued(self, None)
+        }
+    }
 }
 
 impl Client {
@@ -111,81 +135,68 @@ impl Client {
     }
 
     /// Makes requests in their order, and returns for each what [`Client::write`] would. One that fails does not stop
-    /// the others. The calls of all threads that have an account in common share requests and blocks.
+    /// the others. The calls of all threads share requests and blocks.
     pub fn write_each(&self, requests: Vec<WriteRequest>) -> Vec<Result<Vec<Sent>>> {
-        self.write_all(requests, None)
+        self.write_checked(requests.into_iter().map(WriteRequest::checked).collect())
     }
 
     /// The same without waiting. It returns at once, and calls `done` once with the outcomes, also after a panic. `done`
     /// may run on a thread of the client, so it must not block.
     #[doc(hidden)]
     pub fn submit_each(&self, requests: Vec<WriteRequest>, done: Done) {
-        let client = self.clone();
-        std::thread::spawn(move || {
-            let count = requests.len();
-            let write = std::panic::AssertUnwindSafe(|| client.write_each(requests));
-            let panicked =
-                |_| Err(Error::from(PaymentError::Panicked).leaves_unknown(<_>::default()));
-            done(
-                std::panic::catch_unwind(write)
-                    .unwrap_or_else(|_| (0..count).map(panicked).collect()),
-            );
-        });
+        let checked = requests.into_iter().map(WriteRequest::checked).collect();
+        self.enqueue(QueuedRequest::all(checked, self, Box::new(|outcomes, _| done(outcomes))));
     }
 
-    /// With `lone_keys`, the requests are lone transfers of these keys. Their steps have only copies with other entropy,
-    /// which would give named outputs another transaction each time.
-    pub(crate) fn write_all(
-        &self,
-        requests: Vec<WriteRequest>,
-        lone_keys: Option<&[&SigningKey]>,
-    ) -> Vec<Outcome> {
-        let mut queued = Vec::new();
-        let mut outcomes = Vec::new();
+    /// Makes lone transfers of these keys. Their steps get only copies with other entropy, which would give named outputs
+    /// another transaction each time.
+    pub(crate) fn write_lone(&self, transfers: &[Transfer], keys: &[&SigningKey]) -> Vec<Outcome> {
+        // A round signs with the caller's own keys, because an external key of another caller may have another signer.
+        let signers =
+            Vec::from_iter(keys.iter().map(|key| Arc::new(key.with_entropy(clock::random()))));
+        let mut checked = Vec::new();
         let mut outage: Option<Error> = None;
-        for request in requests {
-            // Each request would wait for the same timeouts.
-            let checked = outage.map_or_else(|| self.check_request(&request, lone_keys), Err);
-            outage = checked.as_ref().err().and_then(Error::for_other_calls);
-            outcomes.push(match (checked, lone_keys) {
-                (Ok((Some(mut payment), false)), Some(keys)) => {
-                    Some(Payer::new(self, keys, &mut payment).pay_once().map(|sent| vec![sent]))
+        for transfer in transfers {
+            // Each transfer would wait for the same timeouts.
+            let payment = outage.map_or_else(|| self.lone_payment(transfer, keys), Err);
+            outage = payment.as_ref().err().and_then(Error::for_other_calls);
+            checked.push(match payment {
+                Ok((payment, true)) => {
+                    let change = Change::Transfer(transfer.clone());
+                    let steps = vec![Step { change, signers: signers.clone() }];
+                    Checked::Queued(WriteRequest::new(steps, None), Some(Box::new(payment)))
                 }
-                (Ok((lone, _)), _) => {
-                    queued.push((request, lone));
-                    None
+                Ok((mut payment, false)) => {
+                    let sent = Payer::new(self, keys, &mut payment).pay_once();
+                    Checked::Ended(sent.map(|sent| vec![sent]))
                 }
-                (Err(error), _) => Some(Err(error)),
+                Err(error) => Checked::Ended(Err(error)),
             });
         }
-        let mut queued = self.write_in_turn(queued).into_iter();
-        outcomes.into_iter().filter_map(|outcome| outcome.or_else(|| queued.next())).collect()
+        self.write_checked(checked)
     }
 
-    /// Returns the payment of a lone transfer, and whether the request can queue. Any other request can.
-    fn check_request(
-        &self,
-        request: &WriteRequest,
-        lone_keys: Option<&[&SigningKey]>,
-    ) -> Result<(Option<Payment>, bool)> {
-        let first = request.steps.first().ok_or(PaymentError::NoKey)?;
-        if request.steps.len() > GROUP_MEMBERS_MAX {
-            return Err(TermsError::GroupSize(request.steps.len()).into());
+    /// Waits for the outcomes. The panic of a signer goes on in this thread.
+    fn write_checked(&self, checked: Vec<Checked>) -> Vec<Outcome> {
+        let (reply, ended) = mpsc::channel();
+        let done = move |outcomes, panic| drop(reply.send((outcomes, panic)));
+        self.enqueue(QueuedRequest::all(checked, self, Box::new(done)));
+        match ended.recv().expect("each call gets its outcomes") {
+            (_, Some(panic)) => resume_unwind(panic),
+            (outcomes, None) => outcomes,
         }
-        let lone = if let (Change::Transfer(transfer), Some(keys)) = (&first.change, lone_keys) {
-            let payment = Payment::by(transfer, self, keys)?;
-            if !transfer.can_queue() {
-                return Ok((Some(payment), false));
-            }
-            Some(payment)
-        } else {
-            key_of(self, first.payer().public(), request.name.as_ref().map(NamedRequest::key))?;
-            None
-        };
+    }
+
+    /// Also returns whether the payment can queue.
+    fn lone_payment(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<(Payment, bool)> {
+        let payment = Payment::by(transfer, self, keys)?;
+        if !transfer.can_queue() {
+            return Ok((payment, false));
+        }
         match self.check_writable().map_err(unread_if_denied) {
             // A transfer that names its chain can do without the status.
-            Err(error) if lone.is_some() && error.for_other_calls().is_none() => Ok((lone, false)),
-            checked => checked.map(|()| (lone, true)),
+            Err(error) if error.for_other_calls().is_none() => Ok((payment, false)),
+            checked => checked.map(|()| (payment, true)),
         }
     }
 }

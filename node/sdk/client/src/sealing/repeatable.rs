@@ -168,10 +168,19 @@ impl Client {
         self.lookup_result(asked, &self.post_lookup(asked, Query::new())?)
     }
 
-    /// A lookup changes nothing, so it passes over a validator that cannot serve it, as a read does.
     pub(crate) fn post_lookup(&self, asked: &Lookup, query: Query) -> Result<Response> {
+        self.post_read("/api/v2/lookups", query, asked)
+    }
+
+    /// Such a request changes nothing, so it passes over a validator that cannot serve it, as a read does.
+    pub(crate) fn post_read(
+        &self,
+        route: &str,
+        query: Query,
+        asked: &impl serde::Serialize,
+    ) -> Result<Response> {
         let body = serde_json::to_vec(asked).expect("it has only texts");
-        let path = format!("/api/v2/lookups{}", query.parameter("min_height", self.seen_height()));
+        let path = format!("{route}{}", query.parameter("min_height", self.seen_height()));
         let mut answer = self.post(&path, BodyKind::Json, &body)?;
         for _ in 1..self.urls().len() {
             if answer.is_unavailable() {

@@ -35,11 +35,11 @@ pub(crate) fn attempt(
     let mut unconfirmed = 0;
     loop {
         let mut answer = client
-            .submit(transfer.bytes(), how)
+            .submit_as(transfer.id(), transfer.bytes(), how)
             .map_err(|error| if was_sent { error.leaves_unknown(transfer.id()) } else { error })?;
         was_sent = true;
         if answer.is_success() {
-            return client.sent(&answer, transfer.bytes()).map(Attempt::Sent);
+            return client.sent(&answer, transfer.id(), transfer.asset()).map(Attempt::Sent);
         }
         has_lost_attempt |= answer.follows_lost_attempt;
         answer.follows_lost_attempt = has_lost_attempt;

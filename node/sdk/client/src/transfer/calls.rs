@@ -1,22 +1,19 @@
 //! The calls that pay. Each transfer is a request of one step.
 
-use std::sync::Arc;
-
-use cairn_base::clock;
-
-use super::{Transfer, payer::Payer, payment::Payment};
-use crate::{
-    Client, Result, Sent, Signed, SigningKey, Wait,
-    writes::{Change, Step, WriteRequest},
+use super::{
+    Transfer,
+    payer::Payer,
+    payment::{Payment, total},
 };
+use crate::{Client, Result, Sent, Signed, SigningKey, Wait};
 
 impl Client {
     /// Pays once, also while other threads or programs pay with the same keys. The rest of the spent
     /// outputs returns to their owners. Two equal calls are two payments, unless they have an
     /// idempotency key.
     ///
-    /// The calls of all threads with the same keys and asset share requests and blocks: each spends
-    /// the change of the one before it, under a random idempotency key if it has none. A lone call leaves at once.
+    /// The calls of all threads share requests and blocks. Of those with the same keys and asset, each spends the change
+    /// of the one before it, under a random idempotency key if it has none. A lone call leaves at once.
     ///
     /// # Errors
     /// The payment can be in the ledger only after [`crate::Error::OutcomeUnknown`].
@@ -49,17 +46,9 @@ impl Client {
         transfers: &[Transfer],
         signers: &[&SigningKey],
     ) -> Vec<Result<Sent>> {
-        // A round signs with the caller's own keys, because an external key of another caller may have another signer.
-        let keys =
-            Vec::from_iter(signers.iter().map(|key| Arc::new(key.with_entropy(clock::random()))));
-        let request = |transfer: &Transfer| {
-            let step = Step { change: Change::Transfer(transfer.clone()), signers: keys.clone() };
-            WriteRequest::new(vec![step], None)
-        };
         let runs = transfers
             .chunk_by(|one, next| one.asset == next.asset && one.can_queue() == next.can_queue());
-        let outcomes =
-            runs.flat_map(|run| self.write_all(run.iter().map(&request).collect(), Some(signers)));
+        let outcomes = runs.flat_map(|run| self.write_lone(run, signers));
         outcomes.map(|outcome| outcome.map(|sent| sent[0])).collect()
     }
 
@@ -86,5 +75,10 @@ impl Transfer {
     /// Named outputs leave nothing to choose, and the change of a payment that is only accepted may never exist.
     pub(crate) fn can_queue(&self) -> bool {
         self.named.is_empty() && self.wait == Wait::Committed
+    }
+
+    /// Its amount, if any outputs can pay it in a chain. A move has a tally that follows from the committed moves.
+    pub(crate) fn chained_amount(&self) -> Option<u64> {
+        total(self).ok()?.filter(|_| self.terms.lock.is_none() && self.named.is_empty())
     }
 }

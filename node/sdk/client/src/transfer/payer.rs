@@ -30,6 +30,8 @@ pub(crate) struct Payer<'a> {
     sent: Vec<Parsed>,
     /// Its payments that a validator has called refused.
     lost: Vec<TransactionId>,
+    /// Confirmed outputs for the first attempt. Whoever sets them has found the idempotency key unused.
+    pub(crate) first_choice: Option<Vec<Unspent>>,
     /// Its change, once it is committed.
     pub(crate) change: Option<Unspent>,
 }
@@ -42,12 +44,23 @@ impl<'a> Payer<'a> {
     ) -> Self {
         let sent = Vec::new();
         let lost = Vec::new();
-        Self { client, keys, payment, height: Height(0), sent, lost, change: None }
+        Self {
+            client,
+            keys,
+            payment,
+            height: Height(0),
+            sent,
+            lost,
+            first_choice: None,
+            change: None,
+        }
     }
 
     pub(crate) fn pay_once(&mut self) -> Result<Sent> {
         for _ in 0..CHOICES_MAX {
-            if let Some(earlier) = self.earlier()? {
+            if self.first_choice.is_none()
+                && let Some(earlier) = self.earlier()?
+            {
                 return Ok(earlier.sent);
             }
             match self.pay() {
@@ -96,7 +109,8 @@ impl<'a> Payer<'a> {
 
     /// Chooses outputs and pays. `None` if it has to choose again.
     fn pay(&mut self) -> Result<Option<Sent>> {
-        let transfer = match self.choose()? {
+        let first_choice = self.first_choice.take().map(Choice::Spend);
+        let transfer = match first_choice.map_or_else(|| self.choose(), Ok)? {
             Choice::Spend(spent) => self.sign_payment(&spent)?,
             Choice::Merge(outputs) => {
                 let client = self.client;

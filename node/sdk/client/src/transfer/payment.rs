@@ -192,9 +192,8 @@ impl Payment {
         Wallet { client, keys: &self.owners, asset: self.asset }
     }
 
-    /// Its amount, if any outputs can pay it in a chain. A move has a tally that follows from the committed moves.
     pub(crate) fn chained_amount(&self) -> Option<u64> {
-        self.amount.filter(|_| self.transfer.terms.lock.is_none() && self.transfer.named.is_empty())
+        self.transfer.chained_amount()
     }
 
     /// Gives a payment of an amount a random idempotency key, unless it has one.

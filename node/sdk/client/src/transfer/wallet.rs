@@ -180,10 +180,7 @@ impl Wallet<'_> {
                         Fault::UnconfirmedErasure(maker.id()),
                     ));
                 }
-                let is_free = maker.terms().is_none_or(|terms| {
-                    terms.has_shares() && terms.escrow.iter().all(|it| it.output != output.index)
-                });
-                return Ok((found, is_free));
+                return Ok((found, is_free(maker, output.index)));
             }
             Err(if found.spend.owners.iter().any(|owner| self.keys.contains(owner)) {
                 self.needs_others(&found.spend)
@@ -241,6 +238,19 @@ pub(crate) fn makers_of<'a>(
     } else {
         client.transactions_in_bulk(&Vec::from_iter(ids))
     }
+}
+
+/// Whether a listed output is as this transaction has created it, and a payment can choose it.
+pub(crate) fn is_made_by(listed: &Unspent, maker: &Parsed) -> bool {
+    let index = listed.spend.output.index;
+    output_of(maker, index, listed.asset).is_ok_and(|made| made == *listed) && is_free(maker, index)
+}
+
+/// Whether an output has shares outside an escrow.
+fn is_free(maker: &Parsed, index: u32) -> bool {
+    maker
+        .terms()
+        .is_none_or(|terms| terms.has_shares() && terms.escrow.iter().all(|it| it.output != index))
 }
 
 /// An output of an asset, as the transaction that created it has it.

@@ -3,29 +3,35 @@
 use std::{
     any::Any,
     collections::VecDeque,
-    sync::{Arc, mpsc::Sender},
-    thread::{self, ThreadId},
+    mem,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use cairn_ledger::idempotency::IdempotencyKey;
 
-use super::{Account, Change, NamedRequest, Outcome, SIGNED_FOR_MS, Step, Term, WriteRequest};
+use super::{
+    Account, Change, NamedRequest, Outcome, SIGNED_FOR_MS, Step, Term, WriteRequest, queue::CallId,
+};
 use crate::{
-    Client, Error, Result, TransactionId, idempotency::random_name, transfer::payment::Payment,
+    Client, Error, PaymentError, Result, TransactionId, idempotency::random_name,
+    transfer::payment::Payment,
 };
 
 /// How often a group is signed again, although the rival may have spent an input for which there is no other.
 const DOUBTFUL_LOSSES_MAX: usize = 12;
 
-/// What a caller receives while it waits.
-pub(super) enum Message {
-    /// It makes the next round.
-    Turn,
-    /// The outcome of its request with this index.
-    Outcome { index: usize, outcome: Outcome },
-    /// Its signer has panicked, perhaps on another thread.
-    Panic(Box<dyn Any + Send>),
+/// A request of a call before it is queued.
+pub(super) enum Checked {
+    /// A lone transfer comes with its payment.
+    Queued(WriteRequest, Option<Box<Payment>>),
+    Ended(Outcome),
 }
+
+type Panic = Box<dyn Any + Send>;
+
+/// Receives the outcomes of a call, and the panic of one of its signers.
+pub(super) type Receiver = Box<dyn FnOnce(Vec<Outcome>, Option<Panic>) + Send>;
 
 /// A request that has no outcome yet.
 pub(super) struct QueuedRequest {
@@ -34,14 +40,12 @@ pub(super) struct QueuedRequest {
     pub(super) write: WriteRequest,
     pub(super) is_lone_transfer: bool,
     /// Whether the name is the caller's, and not a random one.
-    is_named: bool,
+    pub(super) is_named: bool,
     pub(super) terms: Vec<Option<Term>>,
     /// The deadline that its transactions get.
     pub(super) until: Option<u64>,
     /// For each step that is a transfer. Empty until [`Self::complete`] has succeeded.
     pub(super) payments: Vec<Option<Payment>>,
-    /// Those of its whole call, so that the requests of a call keep their order.
-    pub(super) accounts: Arc<[Account]>,
     /// Its transactions in chains so far.
     pub(super) sent: Vec<TransactionId>,
     /// How often another transaction has spent one of its inputs.
@@ -49,57 +53,72 @@ pub(super) struct QueuedRequest {
     /// Whether its idempotency key was found unused since it was last sent.
     pub(super) is_looked_up: bool,
     /// The number that the queue has given its call.
-    pub(super) call: u64,
+    pub(super) call: CallId,
     /// Its index in that call.
     pub(super) index: usize,
-    caller: ThreadId,
-    reply: Sender<Message>,
+    reply: Arc<Reply>,
 }
 
-/// An outcome on its way to the caller.
+/// An outcome that is held back. A caller gets its outcomes when no request and no answer of its call is left.
 pub(super) struct Answer {
-    message: Message,
-    reply: Sender<Message>,
+    _reply: Arc<Reply>,
+}
+
+/// The outcomes of a call so far. Dropping it passes them to the caller, so that also happens after a panic.
+struct Reply(Mutex<ReplyState>);
+
+struct ReplyState {
+    outcomes: Vec<Option<Outcome>>,
+    panic: Option<Panic>,
+    receiver: Option<Receiver>,
 }
 
 impl QueuedRequest {
-    /// The requests of one call. A lone transfer comes with its payment.
+    /// The requests of one call that have not ended. Without any, the receiver is called at once.
     pub(super) fn all(
-        checked: Vec<(WriteRequest, Option<Payment>)>,
+        checked: Vec<Checked>,
         client: &Client,
-        reply: Sender<Message>,
+        receiver: Receiver,
     ) -> VecDeque<Self> {
-        let steps = checked.iter().flat_map(|(write, _)| &write.steps);
-        let mut accounts = Vec::from_iter(steps.map(Step::account));
-        accounts.sort_unstable();
-        accounts.dedup();
-        let accounts: Arc<[Account]> = accounts.into();
-        let mut requests = VecDeque::new();
-        let mut is_served = true;
-        for (index, (mut write, lone)) in checked.into_iter().enumerate() {
+        let outcomes = checked.iter().map(|_| None).collect();
+        let state = ReplyState { outcomes, panic: None, receiver: Some(receiver) };
+        let reply = Arc::new(Reply(Mutex::new(state)));
+        let mut requests = VecDeque::with_capacity(checked.len());
+        for (index, request) in checked.into_iter().enumerate() {
+            let (mut write, lone) = match request {
+                Checked::Queued(write, lone) => (write, lone),
+                Checked::Ended(outcome) => {
+                    reply.state().outcomes[index] = Some(outcome);
+                    continue;
+                }
+            };
             let is_named = lone.is_none() && write.ensure_name();
-            let mut request = Self {
+            requests.push_back(Self {
                 terms: write.terms(client),
                 write,
                 is_lone_transfer: lone.is_some(),
                 is_named,
                 until: None,
-                payments: lone.into_iter().map(Some).collect(),
-                accounts: Arc::clone(&accounts),
+                payments: lone.into_iter().map(|payment| Some(*payment)).collect(),
                 sent: Vec::new(),
                 losses: 0,
                 is_looked_up: false,
                 call: 0,
                 index,
-                caller: thread::current().id(),
-                reply: reply.clone(),
-            };
-            // This saves the round some work. It meets any error again, and looks for a repetition before it answers.
-            is_served =
-                is_served && !request.complete(client).is_err_and(|error| error.is_transient());
-            requests.push_back(request);
+                reply: Arc::clone(&reply),
+            });
         }
         requests
+    }
+
+    /// The account of each step.
+    pub(super) fn accounts(&self) -> impl Iterator<Item = Account> {
+        self.write.steps.iter().map(Step::account)
+    }
+
+    /// Whether a rival keeps spending its inputs. One loss is usual for remembered change.
+    pub(super) fn is_contended(&self) -> bool {
+        self.losses > 1
     }
 
     /// Sets its deadline, and reads what its transfers need apart from their outputs.
@@ -166,20 +185,39 @@ impl QueuedRequest {
     }
 
     pub(super) fn answer(self, outcome: Outcome) -> Answer {
-        Answer { message: Message::Outcome { index: self.index, outcome }, reply: self.reply }
+        self.reply.state().outcomes[self.index] = Some(outcome);
+        Answer { _reply: Arc::clone(&self.reply) }
     }
 
-    /// Lets the panic of a signer end its own call, and no other.
-    pub(super) fn pass_panic(self, panic: Box<dyn Any + Send>) {
-        drop(self.reply.send(Message::Panic(panic)));
+    /// Lets the panic of a signer end its own request, and no other.
+    pub(super) fn pass_panic(self, panic: Panic) {
+        self.reply.state().panic = Some(panic);
     }
+}
 
-    pub(super) fn offer_turn(&self) {
-        drop(self.reply.send(Message::Turn));
+/// Only a panic drops a request that has no outcome.
+impl Drop for QueuedRequest {
+    fn drop(&mut self) {
+        let panicked = || Err(self.left_open(PaymentError::Panicked.into()));
+        self.reply.state().outcomes[self.index].get_or_insert_with(panicked);
     }
+}
 
-    pub(super) fn is_of_this_thread(&self) -> bool {
-        self.caller == thread::current().id()
+impl Reply {
+    fn state(&self) -> MutexGuard<'_, ReplyState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Reply {
+    fn drop(&mut self) {
+        let state = self.0.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let Some(receiver) = state.receiver.take() else { return };
+        let known = |it: Option<Outcome>| it.unwrap_or_else(|| Err(PaymentError::Panicked.into()));
+        let outcomes = mem::take(&mut state.outcomes).into_iter().map(known).collect();
+        let panic = state.panic.take();
+        // A receiver that panics must not end a thread of the queue.
+        drop(catch_unwind(AssertUnwindSafe(|| receiver(outcomes, panic))));
     }
 }
 
@@ -201,8 +239,9 @@ impl WriteRequest {
     }
 }
 
-impl Answer {
-    pub(super) fn deliver(self) {
-        drop(self.reply.send(self.message));
-    }
+/// The requests of a call in which the key of each seed pays once, and whose outcomes nobody reads.
+#[cfg(test)]
+pub(super) fn payments_by(client: &Client, payers: &[u8]) -> VecDeque<QueuedRequest> {
+    let payment = |seed: &u8| super::round::tests::payment(*seed, "a").checked();
+    QueuedRequest::all(payers.iter().map(payment).collect(), client, Box::new(|_, _| {}))
 }

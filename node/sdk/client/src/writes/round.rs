@@ -1,5 +1,5 @@
-//! One round of a queue: the waiting requests are signed as a chain, in which each payment spends the change of the one
-//! before it in its account, and are sent as one list.
+//! One round of some accounts: their waiting requests are signed as a chain, in which each payment spends the change of
+//! the one before it in its account. The chains of all rounds are sent as one list.
 //!
 //! Each request that may be signed again has an idempotency key, so the ledger commits it once. A list only reports
 //! commits. The first request that it has not committed is sent again by itself, so the rules for one transaction or
@@ -8,104 +8,206 @@
 mod draft;
 mod funding;
 mod lookup;
+mod reading;
 mod sending;
 mod signing;
+#[cfg(test)]
+pub(super) mod tests;
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
     panic::{AssertUnwindSafe, catch_unwind},
+    time::Duration,
 };
 
-use cairn_ledger::idempotency::IdempotencyKey;
+use cairn_base::{backoff::jitter, clock::Stopwatch};
 
 use self::{
     draft::{ChainDraft, Signing},
     funding::SPARE_AFTER,
+    reading::Listing,
+    sending::Chain,
 };
 use super::{
     Account, Outcome,
+    memory::{LastRound, Memory},
+    queue::CallId,
     queued::{Answer, QueuedRequest},
 };
 use crate::{
-    BATCH_MAX, Client, Error, OutputReference, Result, Unspent,
+    Client, Error, Result, Unspent,
+    terms::unread_if_denied,
     transfer::{payer::Payer, payment::Payment},
 };
 
-/// What an account keeps between its rounds.
-pub(super) struct Memory {
-    /// The change of the last payment, which is committed.
-    pub(super) change: Option<Unspent>,
-    /// The number of payments before the one that leaves a spare output. `None` if there is one.
-    spare_after: Option<usize>,
-    /// The first outputs of the last read.
-    listed: HashSet<OutputReference>,
-    /// The most requests of the next chain. A refusal wastes those after it, so it shortens the chains.
-    chain_max: usize,
-    /// The last idempotency keys of callers that were sent.
-    recent_keys: VecDeque<IdempotencyKey>,
-}
+/// The mean pause after repeated conflicts, which keeps two processes from choosing in step.
+const CONFLICT_PAUSE: Duration = Duration::from_millis(25);
 
-impl Default for Memory {
-    fn default() -> Self {
-        Self {
-            change: None,
-            spare_after: None,
-            listed: HashSet::new(),
-            chain_max: BATCH_MAX,
-            recent_keys: VecDeque::new(),
-        }
-    }
-}
+/// After the rounds of an account have followed each other for `BUSY_MAX` without a gap of `IDLE_GAP`, it waits for
+/// `REST`. That lets in another process that needs the output which this one spends.
+const BUSY_MAX: Duration = Duration::from_secs(10);
+const IDLE_GAP: Duration = Duration::from_millis(25);
+const REST: Duration = Duration::from_millis(250);
 
-/// The state of one round.
-pub(super) struct Round<'a> {
-    client: &'a Client,
+/// The state of one round. It ends a request, or counts a loss for one.
+pub(super) struct Round {
+    client: Client,
+    first_call: CallId,
+    began: Stopwatch,
+    progress: Progress,
     /// One for each account of its requests.
-    memories: &'a mut HashMap<Account, Memory>,
+    memories: HashMap<Account, Memory>,
+    /// What the shared read has found for some of the accounts.
+    listings: HashMap<Account, Listing>,
     /// They are not signed, or have to be signed again.
     requests: VecDeque<QueuedRequest>,
+    chain: Chain,
+    /// Why no validator serves the client. It ends the requests that are not signed.
+    outage: Option<Error>,
     answers: Vec<Answer>,
+}
+
+/// How far a round has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Progress {
+    Unsigned,
+    /// Its chain waits for a list.
+    Signed,
+    /// A list has left some of its requests without an outcome.
+    Listed,
+    Ended,
 }
 
 /// The result of a round.
 pub(super) struct EndedRound {
+    pub(super) client: Client,
+    pub(super) first_call: CallId,
+    pub(super) duration: Duration,
+    pub(super) memories: HashMap<Account, Memory>,
     pub(super) answers: Vec<Answer>,
     /// They are first in the next round.
     pub(super) unfinished: VecDeque<QueuedRequest>,
+    /// The time before the next round of its accounts.
+    pub(super) pause: Option<Duration>,
 }
 
-impl<'a> Round<'a> {
+impl Round {
     pub(super) fn new(
-        client: &'a Client,
-        memories: &'a mut HashMap<Account, Memory>,
+        client: Client,
+        first_call: CallId,
+        memories: HashMap<Account, Memory>,
         requests: VecDeque<QueuedRequest>,
     ) -> Self {
-        Self { client, memories, requests, answers: Vec::new() }
+        Self {
+            client,
+            first_call,
+            began: Stopwatch::start(),
+            progress: Progress::Unsigned,
+            memories,
+            listings: HashMap::new(),
+            requests,
+            chain: Chain::default(),
+            outage: None,
+            answers: Vec::new(),
+        }
     }
 
-    /// Each round ends a request, or counts a loss for one.
-    pub(super) fn run(mut self) -> EndedRound {
-        let lone = self
-            .requests
-            .front()
-            .filter(|request| self.requests.len() == 1 && request.sent.is_empty());
-        let account = lone.and_then(QueuedRequest::lone_payment).map(Payment::account);
-        if account.is_some_and(|account| self.memories[&account].change.is_none()) {
-            self.pay_first_alone();
-        } else if let Err(error) = self.write_as_chain() {
-            self.fail_or_pay_alone(error);
+    pub(super) fn progress(&self) -> Progress {
+        self.progress
+    }
+
+    /// Signs its chain, or finds the outcomes of a signed one. It may wait for a signer, a validator or a rival.
+    pub(super) fn advance(&mut self) {
+        if self.progress == Progress::Unsigned {
+            if self.outage.is_none()
+                && let Err(error) = self.sign_or_pay()
+            {
+                self.fail_or_pay_alone(error);
+            }
+            if self.unsettled().next().is_some() {
+                self.progress = Progress::Signed;
+                return;
+            }
         }
-        EndedRound { answers: self.answers, unfinished: self.requests }
+        self.settle();
+        if let Some(outage) = self.outage.take() {
+            self.fail_or_pay_alone(outage);
+        }
+        self.progress = Progress::Ended;
+    }
+
+    /// Ends it after a panic. Its requests fail, and its accounts read their outputs again.
+    pub(super) fn abandon(&mut self) {
+        self.requests.clear();
+        self.chain = Chain::default();
+        self.memories.values_mut().for_each(Memory::forget_outputs);
+        self.progress = Progress::Ended;
+    }
+
+    pub(super) fn end(mut self) -> EndedRound {
+        let ended = Stopwatch::start();
+        let mut needs_rest = false;
+        for memory in self.memories.values_mut() {
+            let last = memory.last_round.filter(|last| last.ended.until(&self.began) < IDLE_GAP);
+            let busy = last.map_or(self.began, |last| last.busy);
+            needs_rest |= busy.until(&ended) >= BUSY_MAX;
+            memory.last_round = Some(LastRound { ended, busy });
+        }
+        let is_contended = self.requests.iter().any(QueuedRequest::is_contended);
+        let conflict_pause = is_contended.then(|| jitter(CONFLICT_PAUSE, 0.0..2.0));
+        EndedRound {
+            client: self.client,
+            first_call: self.first_call,
+            duration: self.began.until(&ended),
+            memories: self.memories,
+            answers: self.answers,
+            unfinished: self.requests,
+            pause: needs_rest.then_some(REST).or(conflict_pause),
+        }
     }
 
     /// An error concerns the requests that are left.
-    fn write_as_chain(&mut self) -> Result<()> {
+    fn sign_or_pay(&mut self) -> Result<()> {
+        let Some(first) = self.requests.front() else { return Ok(()) };
+        let is_only = self.requests.len() == 1 && first.sent.is_empty();
+        let account = first.lone_payment().filter(|_| is_only).map(Payment::account);
+        if account.is_some_and(|account| self.memories[&account].outputs().next().is_none()) {
+            return self.pay_only_transfer();
+        }
+        if let Some(request) = self.requests.iter().find(|request| !request.is_lone_transfer) {
+            let explain = |error| if request.is_named { error } else { unread_if_denied(error) };
+            self.client.check_writable().map_err(explain)?;
+        }
+        self.sign_chain()
+    }
+
+    /// A lone transfer that spends no remembered output needs no idempotency key, and so no chain.
+    fn pay_only_transfer(&mut self) -> Result<()> {
+        if self.listings.is_empty() || self.requests[0].has_unknown_key() {
+            self.pay_first_alone(None);
+            return Ok(());
+        }
+        let mut draft = ChainDraft::new(self.fund(1)?);
+        let payment = self.requests[0].lone_payment();
+        let spent = payment.and_then(|payment| draft.outputs_for(payment, 0));
+        draft.spend_outside(spent.as_deref());
+        self.pay_first_alone(spent);
+        self.keep_unused(&mut draft);
+        Ok(())
+    }
+
+    fn sign_chain(&mut self) -> Result<()> {
         self.look_up()?;
         let count = self.chained_count();
+        for request in self.requests.iter_mut().take(count) {
+            // Signing meets any error again, and looks for a repetition before it answers.
+            if request.complete(&self.client).is_err_and(|error| error.is_transient()) {
+                break;
+            }
+        }
         let mut draft = ChainDraft::new(self.fund(count)?);
         let waiting = self.requests.len();
         let mut failures = Vec::new();
-        let mut outage = None;
         for _ in 0..count {
             let Some(mut request) = self.requests.pop_front() else { break };
             match catch_unwind(AssertUnwindSafe(|| self.sign(&mut request, &mut draft))) {
@@ -118,23 +220,24 @@ impl<'a> Round<'a> {
                 }
                 Ok(Ok(Signing::Done(sent))) => self.answer(request, Ok(sent)),
                 Ok(Err(error)) => {
-                    outage = error.for_other_calls();
+                    self.outage = error.for_other_calls();
                     failures.push((request, error));
                 }
                 Err(panic) => request.pass_panic(panic),
             }
-            if outage.is_some() {
+            if self.outage.is_some() {
                 break;
             }
         }
         self.fail(failures);
         let taken = waiting - self.requests.len();
         if taken == 0 {
-            self.pay_first_alone();
+            self.pay_first_alone(None);
         } else {
-            self.send(draft.signed, (taken < count).then_some(taken));
+            self.keep_unused(&mut draft);
+            self.begin_chain(draft.signed, (taken < count).then_some(taken));
         }
-        outage.map_or(Ok(()), Err)
+        Ok(())
     }
 
     /// If no validator serves the client, the requests fail together. One after the other they would each wait for
@@ -152,7 +255,7 @@ impl<'a> Round<'a> {
         {
             self.give_up(request, error);
         } else {
-            self.pay_first_alone();
+            self.pay_first_alone(None);
         }
     }
 
@@ -161,24 +264,27 @@ impl<'a> Round<'a> {
         self.answer(request, Err(error));
     }
 
-    fn pay_first_alone(&mut self) {
+    /// See [`Payer::first_choice`].
+    fn pay_first_alone(&mut self, first_choice: Option<Vec<Unspent>>) {
         let Some(mut request) = self.requests.pop_front() else { return };
         self.deliver();
+        self.doubt_keys(request.idempotency_keys());
         let (true, [Some(payment)]) = (request.is_lone_transfer, &mut request.payments[..]) else {
             unreachable!("only a lone transfer waits although it is first in its chain")
         };
         let keys = request.write.steps[0].keys();
-        let mut payer = Payer::new(self.client, &keys, payment);
+        let mut payer = Payer::new(&self.client, &keys, payment);
+        payer.first_choice = first_choice;
         let outcome = catch_unwind(AssertUnwindSafe(|| payer.pay_once()));
         let change = payer.change;
         let memory = self.memory(payment.account());
+        memory.forget_outputs();
         memory.change = change;
         memory.spare_after = Some(SPARE_AFTER);
         let outcome = match outcome {
             Ok(outcome) => outcome,
             Err(panic) => return request.pass_panic(panic),
         };
-        memory.note_key(payment);
         match outcome {
             // The payer has not seen what became of a transaction that a chain has sent for this request.
             Err(error @ (Error::Transient(_) | Error::InvalidAnswer(_))) => {
@@ -191,8 +297,9 @@ impl<'a> Round<'a> {
     /// How many of the first requests can form a chain. Two with one idempotency key cannot.
     fn chained_count(&self) -> usize {
         let Some(first) = self.requests.front() else { return 0 };
+        let chain_max = self.memories[&first.write.steps[0].account()].chain_max;
         let mut keys = HashSet::new();
-        let requests = self.requests.iter().take(self.memories[&first.accounts[0]].chain_max);
+        let requests = self.requests.iter().take(chain_max);
         let is_chained = |request: &&QueuedRequest| {
             let own = HashSet::<_>::from_iter(request.idempotency_keys());
             own.into_iter().all(|key| keys.insert(key))
@@ -211,6 +318,6 @@ impl<'a> Round<'a> {
 
     /// Answers are kept for the end of the round, so that their callers return together, unless a wait comes first.
     fn deliver(&mut self) {
-        self.answers.drain(..).for_each(Answer::deliver);
+        self.answers.clear();
     }
 }

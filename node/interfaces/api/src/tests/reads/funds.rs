@@ -3,9 +3,7 @@
 use super::*;
 
 async fn ask(story: &Story, accounts: &[(u32, &Signed, u64)]) -> Reply {
-    let account = |(seed, asset, amount): &(u32, &Signed, u64)| {
-        json!({"public_key": public(*seed), "asset_id": asset.id, "amount": amount.to_string()})
-    };
+    let account = |(seed, asset, amount): &(u32, &Signed, u64)| json!({"public_key": public(*seed), "asset_id": asset.id, "amount": amount.to_string()});
     let body = json!({ "accounts": Vec::from_iter(accounts.iter().map(account)) });
     story.world.post("/api/v2/funds", body.to_string()).await
 }
@@ -17,9 +15,7 @@ async fn funds_are_unspent_outputs_of_one_key_and_each_maker_is_shown_once() {
     // Key 1 has only a joint output, and key 2 has spent its first one.
     let accounts = [(4, made, 2), (1, made, 1), (2, made, 9), (4, &story.other, 1)];
     let found = ask(&story, &accounts).await.json();
-    let only = |index: u32, amount: &str| {
-        json!({"outputs": [{"transaction_id": story.moved.id, "output_index": index, "amount": amount}]})
-    };
+    let only = |index: u32, amount: &str| json!({"outputs": [{"transaction_id": story.moved.id, "output_index": index, "amount": amount}]});
     let none = json!({"outputs": []});
     assert_eq!(found["accounts"], json!([only(0, "3"), none, only(1, "1"), none]));
     let moved: Value = serde_json::from_slice(&story.moved.bytes).unwrap();

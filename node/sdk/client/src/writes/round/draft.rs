@@ -82,6 +82,27 @@ impl ChainDraft {
         })
     }
 
+    /// Notes the outputs of a payment that is made without the chain. `None` if it chooses them itself.
+    pub(super) fn spend_outside(&mut self, outputs: Option<&[Unspent]>) {
+        match outputs {
+            Some(outputs) => self.spent.extend(outputs.iter().map(|it| it.spend.output)),
+            None => self.purses.clear(),
+        }
+    }
+
+    /// What the chain leaves of the committed outputs of each account.
+    pub(super) fn take_unused(&mut self) -> HashMap<Account, Purse> {
+        let transactions = self.signed.iter().flat_map(|signed| &signed.transactions);
+        let pending = HashSet::<_>::from_iter(transactions.map(Parsed::id));
+        let mut purses = std::mem::take(&mut self.purses);
+        for purse in purses.values_mut() {
+            purse.outputs.retain(|Unspent { spend, .. }| {
+                !self.spent.contains(&spend.output) && !pending.contains(&spend.output.transaction)
+            });
+        }
+        purses
+    }
+
     /// Whether the list can take these transactions, and has none of their inputs.
     pub(super) fn has_room_for(&self, signed: &[Parsed]) -> bool {
         self.transactions + signed.len() <= BATCH_MAX

@@ -1,26 +1,23 @@
 //! The outputs with which a chain begins, and the spare output that lets other processes pay with the same keys.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    thread,
-    time::Duration,
-};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-use cairn_base::{backoff::jitter, clock};
+use cairn_base::clock;
 
 use super::{
-    Memory, Round,
+    Round,
     draft::{ChainDraft, Purse},
+    reading::Listing,
 };
 use crate::{
-    BATCH_MAX, Client, Height, Result, Unspent,
+    Client, Height, Result, Unspent,
     transfer::{
         payment::Payment,
         selection::covering,
         wallet::{Holdings, makers_of},
     },
     unspent::sum,
-    writes::Account,
+    writes::{Account, memory::Memory},
 };
 
 /// So many payments after a read, the change is split in two. A queue spends its change again before any other
@@ -33,47 +30,72 @@ const SPARES_ENOUGH: usize = 32;
 /// The reserve of a transaction has room for two outputs with so many owners.
 const SPARE_OWNERS_MAX: usize = 8;
 
-/// The mean pause after repeated conflicts, which keeps two processes from choosing in step.
-const CONFLICT_PAUSE: Duration = Duration::from_millis(25);
+/// An account remembers so many outputs that its chain has not needed.
+const UNUSED_MAX: usize = 8;
 
-/// The payments of one account in a chain, each with its amount.
-type Dues<'a> = Vec<(&'a Payment, u64)>;
+/// After a conflict, an account remembers so many of its listed outputs.
+const LISTED_MAX: usize = 256;
 
-impl Round<'_> {
+/// The payments of one account in a chain.
+#[derive(Default)]
+struct Dues<'a> {
+    /// Each with its amount.
+    payments: Vec<(&'a Payment, u64)>,
+    /// Whether one of them has lost to a rival.
+    follows_conflict: bool,
+}
+
+impl Round {
     /// For each account of the first requests, the outputs that pay as many of its amounts as possible. It fails only if no
     /// validator serves the client: a payment without outputs meets any other error by itself.
     pub(super) fn fund(&mut self, count: usize) -> Result<HashMap<Account, Purse>> {
-        let client = self.client;
+        let client = &self.client;
         let mut dues = BTreeMap::<Account, Dues<'_>>::new();
-        for payment in self.requests.iter().take(count).flat_map(|request| request.payments()) {
-            if let Some(amount) = payment.chained_amount() {
-                dues.entry(payment.account()).or_default().push((payment, amount));
+        for request in self.requests.iter().take(count) {
+            for payment in request.payments() {
+                let Some(amount) = payment.chained_amount() else { continue };
+                let dues = dues.entry(payment.account()).or_default();
+                dues.payments.push((payment, amount));
+                dues.follows_conflict |= request.losses > 0;
             }
         }
-        let losses = self.requests.front().map_or(0, |request| request.losses);
-        if losses > 1 {
-            thread::sleep(jitter(CONFLICT_PAUSE, 0.0..2.0));
-        }
         let mut purses = HashMap::new();
-        let mut listed = Vec::new();
+        let mut unconfirmed = Vec::new();
         for (account, dues) in &dues {
             let memory =
                 self.memories.get_mut(account).expect("a round has all accounts of its requests");
-            let unpaid = dues.iter().map(|(_, amount)| u128::from(*amount)).sum();
-            let pays =
-                |change: &Unspent| u128::from(change.amount) >= unpaid && !client.is_taken(change);
-            let change = memory.change.take().filter(pays);
-            if change.is_none() {
-                listed.push((*account, unless_outage(memory.read(client, dues, losses > 0))?));
-            }
-            purses.insert(*account, Purse { outputs: change.into_iter().collect(), unpaid });
+            let unpaid = dues.payments.iter().map(|(_, amount)| u128::from(*amount)).sum();
+            let outputs = if memory.pays(client, unpaid) {
+                memory.take_outputs().filter(|output| !client.is_taken(output)).collect()
+            } else {
+                memory.forget_outputs();
+                let listing = self.listings.remove(account);
+                let listing = listing.filter(|it| u128::from(sum(&it.outputs)) >= unpaid);
+                let listing = listing.map_or_else(|| list_outputs(client, dues), Ok)?;
+                let Listing { outputs, confirmed } = memory.choose(client, dues, listing);
+                let rest = outputs.iter().filter(|it| !confirmed.contains(&it.spend.output));
+                unconfirmed.push((*account, Vec::from_iter(rest.cloned())));
+                outputs.into()
+            };
+            purses.insert(*account, Purse { outputs, unpaid });
         }
-        let mut makers = makers_of(client, listed.iter().flat_map(|(_, outputs)| outputs));
-        for (account, outputs) in listed {
-            let confirmed = dues[&account][0].0.wallet(client).confirm_with(outputs, &mut makers);
-            purses.entry(account).or_default().outputs = unless_outage(confirmed)?.into();
+        let mut makers = makers_of(client, unconfirmed.iter().flat_map(|(_, outputs)| outputs));
+        for (account, outputs) in unconfirmed.into_iter().filter(|(_, it)| !it.is_empty()) {
+            let wallet = dues[&account].payments[0].0.wallet(client);
+            if unless_outage(wallet.confirm_with(outputs, &mut makers))?.is_empty() {
+                purses.entry(account).or_default().outputs.clear();
+            }
         }
         Ok(purses)
+    }
+
+    /// Remembers the outputs that a signed chain has not needed.
+    pub(super) fn keep_unused(&mut self, draft: &mut ChainDraft) {
+        for (account, purse) in draft.take_unused() {
+            let mut unused = Vec::from_iter(purse.outputs.into_iter().take(UNUSED_MAX));
+            unused.shrink_to_fit();
+            self.memory(account).unused = unused;
+        }
     }
 
     /// Whether a payment splits its change. A half must pay the same again, and all that its account has unpaid in this
@@ -106,11 +128,23 @@ fn unless_outage(outputs: Result<Vec<Unspent>>) -> Result<Vec<Unspent>> {
     outputs.or_else(|error| error.for_other_calls().map_or(Ok(Vec::new()), |_| Err(error)))
 }
 
+/// Reads the outputs of one account, until they cover its dues.
+fn list_outputs(client: &Client, dues: &Dues<'_>) -> Result<Listing> {
+    let (first, _) = dues.payments[0];
+    let total = dues.payments.iter().fold(0_u64, |sum, (_, amount)| sum.saturating_add(*amount));
+    let covers = |held: &Holdings| sum(&held.own) >= total;
+    let held = first.wallet(client).read_until(covers, Height(0));
+    let mut outputs = unless_outage(held.map(|held| held.own))?;
+    // A random idempotency key would tie a payment to the first key, while another key may have to pay it.
+    outputs.retain(|it| first.owners.iter().all(|key| it.spend.owners.contains(key)));
+    Ok(Listing { outputs, confirmed: HashSet::new() })
+}
+
 /// How many of the first outputs a chain spends.
 fn count_spent(outputs: &[Unspent], dues: &Dues<'_>) -> usize {
     let mut count = 0;
     let mut change = 0;
-    for &(payment, amount) in dues {
+    for &(payment, amount) in &dues.payments {
         if change < amount {
             let more = covering(&outputs[count..], amount - change);
             let Some(more) = more.filter(|it| payment.has_room_for(it)) else { break };
@@ -123,33 +157,35 @@ fn count_spent(outputs: &[Unspent], dues: &Dues<'_>) -> usize {
 }
 
 impl Memory {
-    /// The listed outputs that a chain spends, in that order.
-    fn read(
-        &mut self,
-        client: &Client,
-        dues: &Dues<'_>,
-        follows_conflict: bool,
-    ) -> Result<Vec<Unspent>> {
-        let (first, first_amount) = dues[0];
-        let total = dues.iter().fold(0_u64, |total, (_, amount)| total.saturating_add(*amount));
-        let covers = |held: &Holdings| sum(&held.own) >= total;
-        let mut outputs = first.wallet(client).read_until(covers, Height(0))?.own;
-        // A random idempotency key would tie a payment to the first key, while another key may have to pay it.
-        outputs.retain(|it| first.owners.iter().all(|key| it.spend.owners.contains(key)));
-        self.note_read(&mut outputs, first_amount, follows_conflict);
-        client.put_taken_last(&mut outputs);
-        outputs.truncate(count_spent(&outputs, dues));
-        Ok(outputs)
+    /// Whether the remembered outputs cover an amount.
+    pub(super) fn pays(&self, client: &Client, amount: u128) -> bool {
+        let free = self.outputs().filter(|output| !client.is_taken(output));
+        free.map(|output| u128::from(output.amount)).sum::<u128>() >= amount.max(1)
     }
 
-    /// After a conflict, it puts first the outputs that the last read has listed too: no queue is spending those.
+    /// The listed outputs that a chain spends, in that order, and then those for later chains that need no further read.
+    fn choose(&mut self, client: &Client, dues: &Dues<'_>, mut listing: Listing) -> Listing {
+        let Listing { outputs, confirmed } = &mut listing;
+        self.note_read(outputs, dues.payments[0].1, dues.follows_conflict);
+        client.put_taken_last(outputs);
+        let further = outputs.split_off(count_spent(outputs, dues));
+        // A rival is likely to spend the others.
+        if !dues.follows_conflict {
+            let known = further.into_iter().filter(|it| confirmed.contains(&it.spend.output));
+            outputs.extend(known.take(UNUSED_MAX));
+        }
+        listing
+    }
+
+    /// After a second conflict, it puts first the outputs that the last read has listed too: no queue is spending those.
     fn note_read(&mut self, outputs: &mut [Unspent], amount: u64, follows_conflict: bool) {
         let spares = outputs.iter().filter(|it| it.amount >= amount).count();
         let spare_after = if follows_conflict { 0 } else { SPARE_AFTER };
         self.spare_after = (spares <= SPARES_ENOUGH).then_some(spare_after);
-        let listed = outputs.iter().take(BATCH_MAX).map(|it| it.spend.output).collect();
-        let before = std::mem::replace(&mut self.listed, listed);
-        if follows_conflict {
+        let kept = if follows_conflict { LISTED_MAX } else { 0 };
+        let listed = outputs.iter().take(kept).map(|it| it.spend.output).collect();
+        let before = HashSet::<_>::from_iter(std::mem::replace(&mut self.listed, listed));
+        if follows_conflict && !before.is_empty() {
             let rank = |it: &Unspent| (!before.contains(&it.spend.output), clock::random::<4>());
             outputs.sort_by_cached_key(rank);
         }

@@ -1,23 +1,26 @@
 //! Finds the requests of a round that the ledger has already: by their names, and lone transfers by their content.
 
-use std::{collections::HashMap, mem, vec};
+use std::{
+    collections::{HashMap, HashSet},
+    mem, vec,
+};
 
 use cairn_api_types::{
     Report,
     lookup::{LOOKUP_MAX, Lookup, LookupKey},
 };
-use cairn_ledger::transaction::{self, Admitted};
+use cairn_ledger::{
+    idempotency::IdempotencyKey,
+    transaction::{self, Admitted},
+};
 
-use super::{Memory, Round};
+use super::Round;
 use crate::{
     Client, Error, Height, Parsed, PaymentError, Result, Sent, TransactionId,
     idempotency::Earlier,
     transfer::payment::Payment,
-    writes::{Change, RequestEnd, queued::QueuedRequest},
+    writes::{RequestEnd, queued::QueuedRequest},
 };
-
-/// The number of sent keys that a queue remembers.
-const RECENT_KEYS_MAX: usize = 1000;
 
 /// So many transactions are read together, as when a list of payments is repeated.
 const BULK_MIN: usize = 16;
@@ -33,10 +36,10 @@ struct KeyReports {
     shown: HashMap<TransactionId, Admitted>,
 }
 
-impl Round<'_> {
+impl Round {
     /// Answers the requests that have ended, and those whose keys are used.
     pub(super) fn look_up(&mut self) -> Result<()> {
-        let client = self.client;
+        let client = &self.client.clone();
         for request in mem::take(&mut self.requests) {
             match RequestEnd::check(request.write.end.as_ref()) {
                 Ok(()) => self.requests.push_back(request),
@@ -49,13 +52,12 @@ impl Round<'_> {
         let asked = Vec::from_iter(asked.map(|request| &request.write));
         if !asked.is_empty() {
             // The ledger refuses a used key anyway. But a freeze that changes nothing has no transaction to refuse.
-            let mut steps = asked.iter().flat_map(|write| &write.steps);
-            let has_freeze = steps.any(|step| matches!(step.change, Change::Freeze { .. }));
+            let has_freeze = asked.iter().any(|write| write.has_freeze());
             let height = if has_freeze { client.current_height()? } else { Height(0) };
             let mut found = client.repetitions(&asked, height)?.into_iter();
             self.answer_found(|request| is_asked(request).then(|| by_name(request, &mut found)))?;
         }
-        if self.requests.iter().any(|request| self.has_unknown_key(request)) {
+        if self.requests.iter().any(QueuedRequest::has_unknown_key) {
             let mut reports = KeyReports::read(client, self.requests.iter())?;
             self.answer_found(|request| {
                 request.is_lone_transfer.then(|| reports.by_content(client, request))
@@ -67,7 +69,7 @@ impl Round<'_> {
     /// Ends requests with their errors, unless the ledger has them after all. A refusal would say that a repeated
     /// request was never made, so it stands only after a lookup.
     pub(super) fn fail(&mut self, failures: Vec<(QueuedRequest, Error)>) {
-        let client = self.client;
+        let client = &self.client.clone();
         let is_asked = |request: &QueuedRequest, error: &Error| {
             request.may_have_used_name()
                 && (error.for_other_calls().is_none() || !request.sent.is_empty())
@@ -143,14 +145,25 @@ impl Round<'_> {
         Ok(())
     }
 
+    /// Makes the requests that are left look for their idempotency keys again, if one of these is among them.
+    pub(super) fn doubt_keys(&mut self, sent: impl Iterator<Item = IdempotencyKey>) {
+        if self.requests.is_empty() {
+            return;
+        }
+        let sent = HashSet::<_>::from_iter(sent);
+        for request in &mut self.requests {
+            if request.idempotency_keys().any(|key| sent.contains(&key)) {
+                request.is_looked_up = false;
+            }
+        }
+    }
+}
+
+impl QueuedRequest {
     /// The ledger refuses only the form of a key that is sent, so each key of a lone transfer is looked up.
-    fn has_unknown_key(&self, request: &QueuedRequest) -> bool {
-        request.lone_payment().is_some_and(|payment| {
-            let recent_keys = &self.memories[&payment.account()].recent_keys;
-            payment
-                .keys_that_may_be_used()
-                .any(|key| !request.is_looked_up || recent_keys.contains(key))
-        })
+    pub(super) fn has_unknown_key(&self) -> bool {
+        let has_key = |payment: &Payment| payment.keys_that_may_be_used().next().is_some();
+        !self.is_looked_up && self.lone_payment().is_some_and(has_key)
     }
 }
 
@@ -217,78 +230,5 @@ impl KeyReports {
             }
         }
         Ok(payment.earlier(client, Height(0), payer)?.map(|earlier| vec![earlier.sent]))
-    }
-}
-
-impl Memory {
-    pub(super) fn note_key(&mut self, payment: &Payment) {
-        self.recent_keys.extend(payment.key.filter(|_| payment.transfer.has_idempotency_key()));
-        if self.recent_keys.len() > RECENT_KEYS_MAX {
-            self.recent_keys.pop_front();
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::{Arc, mpsc};
-
-    use cairn_ledger::transaction::build::Spend;
-    use cairn_testing::stub::Stub;
-
-    use super::*;
-    use crate::{
-        ErrorCode, OutputReference, SigningKey, Transfer, Unspent, client_of, status_of,
-        writes::{Outcome, Step, WriteRequest, queued::Message},
-    };
-
-    const UNUSED: (u16, &str) = (200, r#"{"ids":[],"idempotency_keys":[null,null],"as_of":1}"#);
-    const UNREADABLE: (u16, &str) = (200, "no JSON");
-    const CONFLICT: (u16, &str) = (409, r#"{"status":409,"code":"DOUBLE_SPEND"}"#);
-    const EXPIRED: (u16, &str) = (409, r#"{"status":409,"code":"EXPIRED"}"#);
-
-    /// Pays remembered change under an idempotency key, at a validator that gives exactly these answers.
-    fn pay(answers: &[(u16, &str)]) -> Outcome {
-        let key = Arc::new(SigningKey::from_seed([1; 32]));
-        let asset = TransactionId([1; 32]);
-        let transfer = Transfer::of(asset).to(key.public(), 5).idempotency_key("invoice 1");
-        // How often the status is read depends on the clock, so it has its own stub.
-        let status = status_of(6, true);
-        let statuses = Stub::start(vec![(200, status.as_str()); 4]);
-        let payment = Payment::by(&transfer, &client_of(&[&statuses]), &[&*key]).unwrap();
-
-        let spend = Spend::of(key.public(), OutputReference { transaction: asset, index: 0 });
-        let change = Some(Unspent { asset, amount: 9, spend });
-        let memory = Memory { change, ..Memory::default() };
-        let mut memories = HashMap::from([(payment.account(), memory)]);
-        let write = WriteRequest::new(vec![Step::new(Change::Transfer(transfer), key)], None);
-        let stub = Stub::start(answers.to_vec());
-        let client = client_of(&[&stub]);
-        let (reply, messages) = mpsc::channel();
-        let mut requests = QueuedRequest::all(vec![(write, Some(payment))], &client, reply);
-        while !requests.is_empty() {
-            let ended = Round::new(&client, &mut memories, requests).run();
-            ended.answers.into_iter().for_each(|answer| answer.deliver());
-            requests = ended.unfinished;
-        }
-        let Ok(Message::Outcome { outcome, .. }) = messages.try_recv() else {
-            panic!("the transfer has no outcome")
-        };
-        assert_eq!(stub.asked().len(), answers.len(), "{:?}: {outcome:?}", stub.asked());
-        outcome
-    }
-
-    #[test]
-    fn the_refusal_of_a_sent_transfer_stands_only_after_a_lookup() {
-        for refusal in [CONFLICT, EXPIRED] {
-            // After the lookup of both forms of the key, the first one is read by itself.
-            let error = pay(&[UNUSED, refusal, UNREADABLE, UNREADABLE]).unwrap_err();
-            let Error::OutcomeUnknown { cause, .. } = &error else {
-                panic!("{refusal:?}: {error:?}")
-            };
-            assert!(matches!(**cause, Error::InvalidAnswer(_)), "{refusal:?}: {cause:?}");
-        }
-        let error = pay(&[UNUSED, EXPIRED, UNUSED]).unwrap_err();
-        assert_eq!(error.code(), Some(&ErrorCode::Expired), "{error:?}");
     }
 }

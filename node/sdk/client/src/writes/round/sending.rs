@@ -1,4 +1,4 @@
-//! Sends a chain, and decides what becomes of the requests after one that is not committed.
+//! Sends the chains of rounds, and decides what becomes of the requests after one that is not committed.
 
 use std::{
     collections::{HashSet, VecDeque},
@@ -7,9 +7,9 @@ use std::{
 
 use cairn_api_types::{Report, TransactionStatus};
 
-use super::{Round, draft::inputs_of};
+use super::{Progress, Round, draft::inputs_of};
 use crate::{
-    BATCH_MAX, Error, ErrorCode, Height, Notice, Parsed, PaymentError, Result, Sent, TransactionId,
+    BATCH_MAX, Error, ErrorCode, Height, Parsed, PaymentError, Result, Sent, TransactionId,
     Transient, Unspent, Wait,
     groups::cause_of,
     sending::{Submission, until_decided},
@@ -41,7 +41,7 @@ pub(super) struct SignedRequest {
 
 /// A chain that is being sent.
 #[derive(Default)]
-struct Chain {
+pub(super) struct Chain {
     /// The requests without an outcome.
     open: VecDeque<SignedRequest>,
     committed: usize,
@@ -49,6 +49,12 @@ struct Chain {
     may_be_taken: bool,
     /// The most requests in one list. A list may be too large for a proxy, or for a rate limit.
     list_max: usize,
+    /// The number of requests before one that could not join the chain.
+    cut_at: Option<usize>,
+    /// The transactions that will never be committed. `open` may still have descendants of them.
+    dropped: HashSet<TransactionId>,
+    /// Whether a request is signed again only because of an ancestor.
+    has_wasted: bool,
     /// They are signed again in the next round.
     again: Vec<QueuedRequest>,
     failures: Vec<(QueuedRequest, Error)>,
@@ -61,29 +67,59 @@ enum Settled {
     Lost(Height),
 }
 
-impl Round<'_> {
+impl Round {
     /// `cut_at` is the number of requests before one that could not join the chain.
-    pub(super) fn send(&mut self, mut open: VecDeque<SignedRequest>, cut_at: Option<usize>) {
+    pub(super) fn begin_chain(&mut self, mut open: VecDeque<SignedRequest>, cut_at: Option<usize>) {
         for SignedRequest { request, transactions, .. } in &mut open {
             request.sent.extend(transactions.iter().map(Parsed::id));
             request.is_looked_up = false;
             if let (true, [Some(payment)]) = (request.is_lone_transfer, &mut request.payments[..]) {
                 payment.note_sent();
-                self.memory(payment.account()).note_key(payment);
             }
         }
-        let mut chain = Chain { list_max: open.len(), open, ..Chain::default() };
-        while let Some(first) = chain.open.front() {
-            let count = chain.open.len().min(chain.list_max);
-            if count > 1 && first.refusal.is_none() && self.send_list(&mut chain, count) {
+        self.doubt_keys(open.iter().flat_map(|signed| signed.request.idempotency_keys()));
+        self.chain = Chain { list_max: open.len(), open, cut_at, ..Chain::default() };
+    }
+
+    /// The signed transactions that have no outcome.
+    pub(in crate::writes) fn unsettled(&self) -> impl Iterator<Item = &Parsed> {
+        self.chain.open.iter().flat_map(|signed| &signed.transactions)
+    }
+
+    /// Sends the chains of signed rounds as one list, and ends the rounds that it commits.
+    pub(in crate::writes) fn send_together(rounds: &mut [Self]) {
+        if let [only] = rounds {
+            return only.advance();
+        }
+        let Some(first) = rounds.first() else { return };
+        let list = Vec::from_iter(rounds.iter().flat_map(Self::unsettled));
+        let answer = first.client.send_parsed_list(&list);
+        let mut rest = &answer.reports[..];
+        for round in rounds {
+            let reports = rest.split_off(..round.unsettled().count()).unwrap_or_default();
+            let mut chain = mem::take(&mut round.chain);
+            round.note_reports(&mut chain, reports, answer.is_lost);
+            round.chain = chain;
+            round.progress = Progress::Listed;
+            if round.chain.open.is_empty() {
+                round.advance();
+            }
+        }
+    }
+
+    /// Finds the outcome of each request of the chain, or returns it to those that have to be signed.
+    pub(super) fn settle(&mut self) {
+        let mut chain = mem::take(&mut self.chain);
+        while let Some(first) = chain.first() {
+            if first.refusal.is_none() && self.send_list(&mut chain) {
                 continue;
             }
             self.deliver();
             self.settle_first(&mut chain);
         }
         // The outputs that were read for the requests after a cut are wasted, if they are of many accounts.
-        let cut_at = cut_at.filter(|_| self.memories.len() > GROWTH * GROWTH);
-        let useful = if chain.again.is_empty() { cut_at } else { Some(chain.committed) };
+        let cut_at = chain.cut_at.filter(|_| self.memories.len() > GROWTH * GROWTH);
+        let useful = if chain.has_wasted { Some(chain.committed) } else { cut_at };
         for memory in self.memories.values_mut() {
             let limit = useful.map_or(memory.chain_max * GROWTH * GROWTH, |count| count * GROWTH);
             memory.chain_max = limit.clamp(1, BATCH_MAX);
@@ -92,22 +128,28 @@ impl Round<'_> {
         self.fail(chain.failures);
     }
 
-    /// Sends the first requests, and ends those that are committed. Returns whether all are.
-    fn send_list(&mut self, chain: &mut Chain, count: usize) -> bool {
-        let client = self.client;
+    /// Sends the first requests, if they are several, and ends those that are committed. Returns whether all are.
+    fn send_list(&mut self, chain: &mut Chain) -> bool {
+        chain.drop_descendants();
+        let count = chain.open.len().min(chain.list_max);
+        if count < 2 {
+            return false;
+        }
         let list =
             Vec::from_iter(chain.open.iter().take(count).flat_map(|signed| &signed.transactions));
-        list.iter().for_each(|it| client.notify(&Notice::Sending(it.id())));
-        let answer = client.send_list(&Vec::from_iter(list.iter().map(|it| &it.bytes()[..])));
-        list.iter().for_each(|it| client.notify(&Notice::SendingEnded(it.id())));
-        let decided = [TransactionStatus::Committed, TransactionStatus::Refused];
-        chain.may_be_taken |=
-            answer.is_lost || answer.reports.iter().any(|it| !decided.contains(&it.status));
+        let answer = self.client.send_parsed_list(&list);
         if answer.reports.is_empty() {
             chain.list_max = count / 2;
         }
-        let committed = chain.committed;
-        let mut rest = &answer.reports[..];
+        let before = chain.committed;
+        self.note_reports(chain, &answer.reports, answer.is_lost);
+        chain.committed - before == count
+    }
+
+    /// Ends the first requests if a list has committed them. `is_lost` is that of [`crate::sender::ListAnswer`].
+    fn note_reports(&mut self, chain: &mut Chain, mut rest: &[Report], is_lost: bool) {
+        let decided = [TransactionStatus::Committed, TransactionStatus::Refused];
+        chain.may_be_taken |= is_lost || rest.iter().any(|it| !decided.contains(&it.status));
         let mut uncommitted = HashSet::new();
         for mut signed in mem::take(&mut chain.open) {
             let reports = rest.split_off(..signed.transactions.len()).unwrap_or_default();
@@ -128,7 +170,6 @@ impl Round<'_> {
                 chain.open.push_back(signed);
             }
         }
-        chain.committed - committed == count
     }
 
     /// Finds the outcome of the first request, which has no undecided parent.
@@ -136,7 +177,7 @@ impl Round<'_> {
         let Some(mut signed) = chain.open.pop_front() else { return };
         let outcome = self.outcome_of(&mut signed, chain.may_be_taken);
         if !matches!(outcome, Ok(Settled::Committed(_))) {
-            signed.changes.iter().for_each(|(account, _)| self.memory(*account).change = None);
+            signed.changes.iter().for_each(|(account, _)| self.memory(*account).forget_outputs());
         }
         match outcome {
             Ok(Settled::Committed(sent)) => {
@@ -161,7 +202,7 @@ impl Round<'_> {
         use ErrorCode::{
             BodyDuplicate, DoubleSpend, Expired, IdempotencyKeyUsed, InputNotFound, NumberTaken,
         };
-        let client = self.client;
+        let client = &self.client;
         let request = &signed.request;
         let believes_conflict = request.losses < LOSSES_BELIEVED;
         let may_choose_again = request.may_choose_again();
@@ -207,7 +248,7 @@ impl Round<'_> {
 
     /// Sends a group, or a transaction that is no payment, until it is decided.
     fn send_alone(&self, signed: &SignedRequest, may_be_taken: bool) -> Result<Vec<Sent>> {
-        let client = self.client;
+        let client = &self.client;
         let first = &signed.transactions[0];
         let sent = until_decided(client, first.bytes(), || match &signed.transactions[..] {
             [one] => {
@@ -250,9 +291,19 @@ impl SignedRequest {
 }
 
 impl Chain {
+    /// The first request that can still be committed.
+    fn first(&mut self) -> Option<&SignedRequest> {
+        while let Some(signed) =
+            self.open.pop_front_if(|signed| signed.descends_from(&mut self.dropped))
+        {
+            self.waste(signed);
+        }
+        self.open.front()
+    }
+
     /// Another transaction has an input or the idempotency key of the request that was first.
     fn lose(&mut self, signed: SignedRequest) {
-        let ancestors = signed.ids().collect();
+        self.dropped.extend(signed.ids());
         let mut request = signed.request;
         request.losses += 1;
         if request.losses < CHOICES_MAX {
@@ -260,11 +311,11 @@ impl Chain {
         } else {
             self.failures.push((request, PaymentError::Contended(CHOICES_MAX).into()))
         }
-        self.drop_descendants(ancestors);
     }
 
     /// Ends the request that was first. If no validator decides it, none would decide the others.
     fn fail(&mut self, first: SignedRequest, error: Error) {
+        self.drop_descendants();
         let is_unknown = matches!(error, Error::OutcomeUnknown { .. });
         while let Some(signed) = self.open.pop_front() {
             let shared = if self.may_be_taken {
@@ -279,17 +330,26 @@ impl Chain {
             };
             self.failures.push((signed.request, shared));
         }
-        self.drop_descendants(first.ids().collect());
+        self.dropped.extend(first.ids());
         self.failures.push((first.request, error));
     }
 
-    fn drop_descendants(&mut self, mut ancestors: HashSet<TransactionId>) {
+    fn drop_descendants(&mut self) {
+        if self.dropped.is_empty() {
+            return;
+        }
+        let mut dropped = mem::take(&mut self.dropped);
         for signed in mem::take(&mut self.open) {
-            if signed.descends_from(&mut ancestors) {
-                self.again.push(signed.request);
+            if signed.descends_from(&mut dropped) {
+                self.waste(signed);
             } else {
                 self.open.push_back(signed);
             }
         }
+    }
+
+    fn waste(&mut self, signed: SignedRequest) {
+        self.has_wasted = true;
+        self.again.push(signed.request);
     }
 }

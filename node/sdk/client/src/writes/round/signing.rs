@@ -25,7 +25,7 @@ const PASSES_MAX: usize = 20;
 /// The transfers of one account in a request, each with the index of its step.
 type Transfers<'a> = Vec<(usize, &'a Payment)>;
 
-impl Round<'_> {
+impl Round {
     pub(super) fn sign(
         &mut self,
         request: &mut QueuedRequest,
@@ -35,8 +35,8 @@ impl Round<'_> {
             return Ok(Signing::Later);
         }
         let later = self.requests.iter().map(|later| &later.write);
-        draft.ahead.advance(self.client, &request.write, later, &draft.classes);
-        request.complete(self.client)?;
+        draft.ahead.advance(&self.client, &request.write, later, &draft.classes);
+        request.complete(&self.client)?;
         if let Some(own) = self.with_own_keys(request, draft)? {
             return Ok(Signing::Done(vec![own]));
         }
@@ -94,7 +94,7 @@ impl Round<'_> {
     /// Fails if the idempotency key of a transfer is used, unless that is the only step, and this request has sent it.
     /// The lookup has seen to a lone transfer.
     fn with_own_keys(&self, request: &QueuedRequest, draft: &ChainDraft) -> Result<Option<Sent>> {
-        let client = draft.ahead.client(self.client);
+        let client = draft.ahead.client(&self.client);
         for payment in request.payments().filter(|_| !request.is_lone_transfer) {
             let Some(earlier) = payment.earlier(client, Height(0), None)? else { continue };
             if request.write.steps.len() == 1 && request.sent.contains(&earlier.sent.id) {
@@ -115,7 +115,7 @@ impl Round<'_> {
         let step = &request.write.steps[at];
         for _ in 0..PASSES_MAX {
             let error = match step.prepare_until(
-                draft.ahead.client(self.client),
+                draft.ahead.client(&self.client),
                 request.terms[at].as_ref(),
                 request.until,
                 &mut draft.classes,
@@ -151,7 +151,7 @@ impl Round<'_> {
                     accounts.entry(payment.account()).or_default().push((at, payment));
                 }
                 Some(payment) => {
-                    inputs[at] = payment.wallet(self.client).named(&payment.transfer.named)?
+                    inputs[at] = payment.wallet(&self.client).named(&payment.transfer.named)?
                 }
                 None => {}
             }
@@ -179,7 +179,7 @@ impl Round<'_> {
         transfers: &Transfers<'_>,
         draft: &mut ChainDraft,
     ) -> Result<Option<Vec<Vec<Unspent>>>> {
-        let client = self.client;
+        let client = &self.client.clone();
         let (at, first) = transfers[0];
         let step = &request.write.steps[at];
         let amounts: Option<Vec<u64>> =
@@ -249,12 +249,12 @@ impl Round<'_> {
         for change in changes {
             let first = Step { change, signers: step.signers.clone() };
             let prepared =
-                first.prepare_until(self.client, None, request.until, &mut draft.classes)?;
+                first.prepare_until(&self.client, None, request.until, &mut draft.classes)?;
             signed.extend(
                 prepared.map(|prepared| sign(prepared, &step.keys(), request)).transpose()?,
             );
         }
-        send_preliminary(self.client, &signed, &[]).map_err(PaymentError::MergeFailed)?;
+        send_preliminary(&self.client, &signed, &[]).map_err(PaymentError::MergeFailed)?;
         Ok(())
     }
 }
