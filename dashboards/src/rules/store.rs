@@ -2,7 +2,7 @@
 
 use super::{Alert, AlertTest, Severity, alice};
 
-pub(super) const ALERTS: &[Alert] = &[STORE_UNREACHABLE, STORE_DAMAGED, TIKV_BEHIND, TIKV_ERRORS];
+pub(super) const ALERTS: &[Alert] = &[STORE_UNREACHABLE, STORE_DAMAGED, TIKV_BEHIND, TIKV_ERRORS, TIKV_NOT_RESUMABLE];
 
 const STORE_UNREACHABLE: Alert = Alert {
     name: "CairnStoreUnreachable",
@@ -122,5 +122,59 @@ const TIKV_ERRORS: Alert = Alert {
                 ("cairn_store_reachable{alice}", "0+0x40"),
             ])
             .silent_at("30m"),
+    ],
+};
+
+/// Every node exports the gauge. Only a store in TiKV has a cache or a tail, and one that an earlier release began may
+/// have no cache.
+const TIKV_NOT_RESUMABLE: Alert = Alert {
+    name: "CairnTikvNotResumable",
+    severity: Severity::Warning,
+    hold: "15m",
+    expression: "
+        max by (VALIDATOR) (cairn_tikv_resumable{SCOPE}) == 0
+        and on (VALIDATOR) (cairn_tikv_cache_bytes{SCOPE} > 0 or max_over_time(cairn_tikv_tail_blocks{SCOPE}[10m]) > 0)
+        unless on (VALIDATOR) cairn_observer{SCOPE} == 1
+        unless on (VALIDATOR) max by (VALIDATOR) (cairn_store_reachable{SCOPE}) == 0
+    ",
+    cluster_expression: None,
+    summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} may not resume from TiKV after the loss of its volume",
+    description: "Its resume key or its resume point is not stored. If all such validators lose their volumes, only a backup restores the ledger.",
+    tests: &[
+        AlertTest::new("its Secret is out of reach")
+            .series(&[
+                ("cairn_tikv_resumable{alice}", "1+0x4 0+0x25"),
+                ("cairn_tikv_cache_bytes{alice}", "1000+0x30"),
+                ("cairn_store_reachable{alice}", "1+0x30"),
+            ])
+            .fires_at("25m", &[alice("0")]),
+        AlertTest::new("a store without a cache has never had a key")
+            .series(&[
+                ("cairn_tikv_resumable{alice}", "0+0x30"),
+                ("cairn_tikv_cache_bytes{alice}", "0+0x30"),
+                ("cairn_tikv_tail_blocks{alice}", "1+0x30"),
+            ])
+            .fires_at("25m", &[alice("0")]),
+        AlertTest::new("the store is embedded")
+            .series(&[
+                ("cairn_tikv_resumable{alice}", "0+0x30"),
+                ("cairn_tikv_cache_bytes{alice}", "0+0x30"),
+                ("cairn_tikv_tail_blocks{alice}", "0+0x30"),
+            ])
+            .silent_at("25m"),
+        AlertTest::new("an observer has no resume key")
+            .series(&[
+                ("cairn_tikv_resumable{audit}", "0+0x30"),
+                ("cairn_tikv_cache_bytes{audit}", "1000+0x30"),
+                ("cairn_observer{audit}", "1+0x30"),
+            ])
+            .silent_at("25m"),
+        AlertTest::new("TiKV is unreachable, for which there is another alert")
+            .series(&[
+                ("cairn_tikv_resumable{alice}", "0+0x30"),
+                ("cairn_tikv_cache_bytes{alice}", "1000+0x30"),
+                ("cairn_store_reachable{alice}", "0+0x30"),
+            ])
+            .silent_at("25m"),
     ],
 };
