@@ -154,7 +154,7 @@ fn component_objects(cluster: &BlockchainCluster, checked: &Checked) -> Vec<Valu
         pod_defaults: &checked.pod_defaults,
     };
     let writes = [
-        secrets::plan(&observed, &BTreeMap::new()).writes,
+        secrets::plan(&observed, &secrets::Probe::default()).writes,
         tikv::plan(&observed, Err("nothing runs"), &tikv::Zones::new()).writes,
         backup_schedule::plan(&observed).writes,
         gateway::plan(&ObservedComponents { cluster: &with_secrets, ..observed }).writes,

@@ -39,6 +39,7 @@ pub fn is_wanted(cluster: &BlockchainCluster) -> bool {
     access.needs_own_keys(&cluster.spec)
         || resume_keys::are_wanted(cluster, access)
         || cluster.has_keys_in_secrets()
+        || cluster.spec.validators.iter().any(|validator| validator.member_key_secret.is_some())
         || cluster.spec.gateway.is_some()
         || tikv::is_wanted(cluster)
 }
@@ -61,10 +62,30 @@ pub fn irreplaceable(observed: &ObservedComponents<'_>) -> BTreeSet<String> {
     names
 }
 
-/// Plans the next writes, and the status. `existence` says of [`irreplaceable`] Secrets whether they exist, and is
-/// newer than `observed`.
+/// What the operator has found out about the [`irreplaceable`] Secrets.
+#[derive(Clone, Debug, Default)]
+pub struct Probe {
+    /// Whether each one exists, if that is known.
+    pub existence: BTreeMap<String, bool>,
+    /// For each other one, why the API server has refused the question.
+    pub refusals: BTreeMap<String, String>,
+}
+
+/// Plans the next writes, and the status. `probe` is newer than `observed`.
 #[must_use]
-pub fn plan(
+pub fn plan(observed: &ObservedComponents<'_>, probe: &Probe) -> ComponentPlan<SecretsStatus> {
+    let mut plan = plan_with(observed, &probe.existence);
+    // A full quota is no fault of the ledger, so it stays ready.
+    if let Some(status) = plan.status.as_mut().filter(|status| status.state.ready)
+        && let Some(why) = probe.refusals.values().next()
+    {
+        let names = Vec::from_iter(probe.refusals.keys().map(String::as_str)).join(", ");
+        status.state.message = format!("the operator would not notice the loss of {names}, until the API server allows the dry run of a creation: {why}");
+    }
+    plan
+}
+
+fn plan_with(
     observed: &ObservedComponents<'_>,
     existence: &BTreeMap<String, bool>,
 ) -> ComponentPlan<SecretsStatus> {

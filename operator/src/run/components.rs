@@ -3,7 +3,7 @@
 //! Patches are built with `json!`, because they are not whole objects.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     sync::Arc,
     time::Duration,
 };
@@ -191,10 +191,10 @@ impl ComponentPass<'_> {
     async fn probe_secrets(
         &self,
         observed: &ObservedComponents<'_>,
-    ) -> Result<BTreeMap<String, bool>, kube::Error> {
+    ) -> Result<secrets::Probe, kube::Error> {
         let api: Api<Secret> = Api::namespaced(self.client.clone(), &self.ledger.namespace);
         let dry_run = PostParams { dry_run: true, ..PostParams::default() };
-        let mut existence = BTreeMap::new();
+        let mut probe = secrets::Probe::default();
         for name in secrets::irreplaceable(observed) {
             let mut secret = Secret::default();
             secret.metadata.name = Some(name.clone());
@@ -206,13 +206,14 @@ impl ComponentPass<'_> {
                 Err(kube::Error::Api(answer)) if answer.is_already_exists() => true,
                 Err(kube::Error::Api(answer)) => {
                     warn!(cluster = %self.ledger, name, error = %answer.message, "cannot find out whether a Secret exists");
+                    probe.refusals.insert(name, answer.message.clone());
                     continue;
                 }
                 Err(error) => return Err(error),
             };
-            existence.insert(name, exists);
+            probe.existence.insert(name, exists);
         }
-        Ok(existence)
+        Ok(probe)
     }
 
     /// What PD knows, from the first sidecar that has an answer, or why the first has none.

@@ -15,6 +15,7 @@ struct Ledger {
     objects: Vec<Value>,
     node_objects: Vec<Value>,
     existence: BTreeMap<String, bool>,
+    refusals: BTreeMap<String, String>,
     pod_defaults: PodDefaults,
     /// What the last pass has applied.
     applied: Vec<Value>,
@@ -36,6 +37,7 @@ impl Ledger {
             objects: vec![],
             node_objects: vec![],
             existence: BTreeMap::new(),
+            refusals: BTreeMap::new(),
             pod_defaults: PodDefaults::default(),
             applied: vec![],
             seconds: 0,
@@ -55,7 +57,8 @@ impl Ledger {
             pod_defaults: &self.pod_defaults,
         };
         assert!(self.existence.keys().all(|name| irreplaceable(&observed).contains(name)));
-        let ComponentPlan { writes, status } = plan(&observed, &self.existence);
+        let probe = Probe { existence: self.existence.clone(), refusals: self.refusals.clone() };
+        let ComponentPlan { writes, status } = plan(&observed, &probe);
         self.applied.clear();
         self.cluster["status"]["secrets"] = json!(status);
         self.seconds += 1;
@@ -243,6 +246,28 @@ fn a_secret_that_a_person_has_yet_to_create_is_no_loss() {
     ledger.succeed(&request);
     ledger.pass();
     assert!(ledger.state().starts_with("Ready"), "{}", ledger.state());
+}
+
+#[test]
+fn a_ledger_with_only_a_persons_secret_names_it_when_it_is_missing_or_cannot_be_checked() {
+    let validators = json!([{ "name": "bob", "memberKeySecret": { "name": "mine", "key": "k" } }]);
+    let mut ledger = Ledger::new(&json!({
+        "validators": validators, "api": { "access": "Open" }, "networkPolicy": { "enabled": false },
+    }));
+    ledger.existence.insert("mine".into(), true);
+    assert_eq!(ledger.pass(), None);
+    assert!(ledger.state().starts_with("Ready"), "{}", ledger.state());
+
+    ledger.existence.clear();
+    ledger.refusals.insert("mine".into(), "exceeded quota".into());
+    ledger.pass();
+    let state = ledger.state();
+    assert!(state.contains("not notice the loss of mine") && state.ends_with("exceeded quota"), "{state}");
+
+    ledger.refusals.clear();
+    ledger.existence.insert("mine".into(), false);
+    ledger.pass();
+    assert!(ledger.state().starts_with("SecretMissing"), "{}", ledger.state());
 }
 
 fn in_tikv() -> Ledger {
