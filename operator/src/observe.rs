@@ -131,6 +131,8 @@ pub struct NodeReport {
     pub ready: bool,
     /// Why it is not ready.
     pub not_ready_because: Option<String>,
+    /// The highest block that it had once, if its store now ends before that block.
+    pub lost_blocks_to: Option<u64>,
     /// Why it takes no transactions: its volume is almost full.
     pub reads_only_because: Option<String>,
     /// Whether it votes: it may sign, and has signed while others decided.
@@ -220,6 +222,7 @@ impl NodeReport {
             best_peer: status.best_peer,
             ready: status.ready,
             not_ready_because: status.not_ready_because,
+            lost_blocks_to: status.lost_blocks_to,
             reads_only_because: status.reads_only_because,
             voting: status.voting,
             not_voting_because: status.not_voting_because,

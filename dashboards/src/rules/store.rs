@@ -2,7 +2,8 @@
 
 use super::{Alert, AlertTest, Severity, alice};
 
-pub(super) const ALERTS: &[Alert] = &[STORE_UNREACHABLE, STORE_DAMAGED, TIKV_BEHIND, TIKV_ERRORS, TIKV_NOT_RESUMABLE];
+pub(super) const ALERTS: &[Alert] =
+    &[STORE_UNREACHABLE, STORE_DAMAGED, TIKV_BEHIND, TIKV_ERRORS, TIKV_NOT_RESUMABLE];
 
 const STORE_UNREACHABLE: Alert = Alert {
     name: "CairnStoreUnreachable",

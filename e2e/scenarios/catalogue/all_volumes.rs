@@ -95,10 +95,12 @@ fn statuses(scenario: &Scenario, federation: &Federation) -> anyhow::Result<Vec<
 fn secrets_are_protected(scenario: &Scenario) -> anyhow::Result<()> {
     for suffix in ["alice-member-key", "gateway-secret", "resume-keys"] {
         let secret = format!("secret/{LEDGER}-{suffix}");
-        let answer = scenario.kubectl(&["delete", &secret, "--dry-run=server"]);
-        let is_refused =
-            answer.as_ref().is_err_and(|why| why.to_string().contains("cannot replace"));
-        ensure!(is_refused, "{secret} can be deleted: {answer:?}");
+        let delete = ["delete", &secret, "--dry-run=server"];
+        ensure!(scenario.kubectl(&delete).is_err(), "{secret} can be deleted");
+        // The annotation shows that the policy has refused, and nothing else.
+        scenario.kubectl(&["annotate", &secret, "cairndb.io/allow-deletion=true"])?;
+        scenario.kubectl(&delete)?;
+        scenario.kubectl(&["annotate", &secret, "cairndb.io/allow-deletion-"])?;
     }
     Ok(())
 }

@@ -80,7 +80,9 @@ pub fn plan(observed: &ObservedComponents<'_>, probe: &Probe) -> ComponentPlan<S
         && let Some(why) = probe.refusals.values().next()
     {
         let names = Vec::from_iter(probe.refusals.keys().map(String::as_str)).join(", ");
-        status.state.message = format!("the operator would not notice the loss of {names}, until the API server allows the dry run of a creation: {why}");
+        status.state.message = format!(
+            "the operator would not notice the loss of {names}, until the API server allows the dry run of a creation: {why}"
+        );
     }
     plan
 }

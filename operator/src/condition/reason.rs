@@ -153,7 +153,7 @@ reasons! {
     RestoreFailed,
     /// A node has exited because of an invalid flag or `cairn.toml`.
     ConfigRejected,
-    /// Another process holds the signing state of a validator.
+    /// Another process holds the signing state of a validator, or its data in TiKV.
     SignStateLocked,
     /// A validator has exited, because it saw a safety invariant violated.
     SafetyViolated,

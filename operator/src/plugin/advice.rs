@@ -75,7 +75,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::Crashed,               "kubectl cairn logs LEDGER has the last lines; the validator starts again by itself"),
     (Reason::FormatTooNew,          "a newer version wrote these data: put the newer image back"),
     (Reason::SafetyViolated,        "keep the validator stopped and its volume as it is. If its log names an abandoned branch, follow \"Old machines\" in the federation guide; otherwise kubectl cairn report LEDGER, and report a bug"),
-    (Reason::SignStateLocked,       "another process uses the volume: find it, and never start two with the same keys"),
+    (Reason::SignStateLocked,       "another process uses the volume, or the validator's data in TiKV: find it, and never start two with the same keys"),
     // Quorum.
     (Reason::NoQuorum,              "no block is decided: bring back their TiKV, if it is down, and validators until the voting power that is named votes; if their volumes are lost: kubectl cairn recover LEDGER, unless the message names a restore"),
     (Reason::NotVoting,             "while there is a quorum, a validator registers a new key by itself; if it is cut off, look at the network to the validators that it misses"),

@@ -235,6 +235,13 @@ fn advise_on_local_votes(input: &ReportInput<'_>) -> Option<String> {
             keys.replaces
         ));
     }
+    let most_blocks = input.observed.reports().map(|report| report.height).max();
+    let lost_to = input.observed.reports().filter_map(|report| report.lost_blocks_to).max();
+    if let Some(last) = lost_to.filter(|_| lost_to > most_blocks) {
+        return Some(format!(
+            "; the validators had blocks up to {last}, which a recovery or a restore would abandon: keep their volumes, and follow the runbook CairnStoreDamaged"
+        ));
+    }
     if checked.has_fixed_validators() {
         return Some("; a chain of protocol 1 has no recovery, and needs their volumes".into());
     }

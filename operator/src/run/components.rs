@@ -2,11 +2,7 @@
 //! [`crate::components`] plans. A ledger without components costs no request.
 //! Patches are built with `json!`, because they are not whole objects.
 
-use std::{
-    collections::BTreeSet,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream};
 use k8s_openapi::api::core::v1::Node;

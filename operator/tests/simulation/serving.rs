@@ -160,6 +160,14 @@ fn the_loss_of_all_volumes_points_to_the_restore_only_if_no_block_is_left() {
         if report.validator == "alice" { resumed(report) } else { empty(report) }
     }
     type Change = fn(&mut NodeReport);
+    let mut rolled_back = settled();
+    pass_with(&mut rolled_back, ALL, |report| {
+        resumed(report);
+        report.lost_blocks_to = Some(report.height + 12);
+    });
+    let said = says(&rolled_back, "Available", "False NoQuorum");
+    assert!(said.ends_with("CairnStoreDamaged") && !said.contains("cairn recover"), "{said}");
+
     let table: [(Change, bool); 3] =
         [(resumed, true), (only_alice_has_blocks, true), (empty, false)];
     for (change, can_recover) in table {

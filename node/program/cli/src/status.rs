@@ -223,7 +223,8 @@ fn cells(status: &Json) -> Vec<String> {
         };
         cells.extend(sources.iter().filter_map(note));
     }
-    for why in ["signer_problem", "store_change"].iter().filter_map(|it| status[it].as_str()) {
+    let sentences = ["signer_problem", "store_problem", "store_change"];
+    for why in sentences.iter().filter_map(|it| status[it].as_str()) {
         cells.push(format!("({why})"));
     }
     // Blocks usually reach TiKV within a second.

@@ -178,7 +178,9 @@ impl EpochOpener {
         let query = Arc::clone(&node.query);
         let store = Arc::clone(&node.store);
         let backup = BackupStanding::at_start(&node.config, role);
-        let serving = Arc::new(Serving::new(Arc::clone(&node.catching_up), backup));
+        let catching_up = Arc::clone(&node.catching_up);
+        let serving =
+            Arc::new(Serving::new(catching_up, Arc::clone(&store), status.subscribe(), backup));
         let backup = serving.backup.subscribe();
         let recovery = Arc::new(ChainRecovery::new(
             data,

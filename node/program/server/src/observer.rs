@@ -191,8 +191,10 @@ impl QuorumHeight for Freshness {
         {
             return None;
         }
-        not_ready()
-            .or_else(|| Some("no quorum has just confirmed that it has all blocks".to_owned()))
+        let why = not_ready()
+            .unwrap_or_else(|| "no quorum has just confirmed that it has all blocks".to_owned());
+        let serves_old_data = self.catching_up.pending_because().is_none();
+        Some(if serves_old_data { format!("{why}; `stale=true` reads old data") } else { why })
     }
 }
 

@@ -64,7 +64,7 @@ pub(super) struct RecoveryEpoch {
     pub(super) consensus_key: PublicKey,
     /// The first height at which it may sign with that key; `None` if there is none.
     pub(super) signs_from: Option<Height>,
-    /// The highest block that was ever stored here, by the journal.
+    /// The highest block that was ever stored here, by the journal or the store.
     pub(super) highest_stored_height: Height,
     pub(super) unknown_peers: Arc<UnknownPeers>,
 }

@@ -1,6 +1,7 @@
 //! The status of a validator, for its ports and its metrics.
 //!
 //! [`reporter`] gathers it while an epoch runs. [`quorum`], [`voting`], [`readiness`] and [`log`] judge the facts.
+//! [`missing_blocks`] names the blocks that the store has lost.
 //! [`serving`] decides for both the API and the status whether requests are refused.
 //! [`transitions`] logs its changes, and [`metrics`] exports it. [`known_height`] remembers the chain's height
 //! across a restart, [`traffic`] measures the links with [`recent`], and [`volume`] measures the disk.
@@ -8,6 +9,7 @@
 mod known_height;
 mod log;
 mod metrics;
+mod missing_blocks;
 mod quorum;
 mod readiness;
 mod recent;

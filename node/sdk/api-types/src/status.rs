@@ -240,6 +240,12 @@ pub struct NodeStatus {
     /// How many of them were replaced.
     #[serde(default)]
     pub repaired: u64,
+    /// The stored blocks that wait for a repair, and the remedy, in one sentence; absent without any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_problem: Option<String>,
+    /// The highest block that it had once; absent unless its store now ends before that block.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_blocks_to: Option<u64>,
     /// The store in use: `embedded` or `tikv`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<String>,
@@ -305,6 +311,9 @@ pub struct Status {
     /// Why the links cannot become those of its file of links; otherwise absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub links_problem: Option<String>,
+    /// The stored blocks that wait for a repair, and the remedy; absent without any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_problem: Option<String>,
     /// Why the signer of the member key fails; absent while it works, and with a key file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer_problem: Option<String>,

@@ -262,7 +262,10 @@ fn a_ledger_with_only_a_persons_secret_names_it_when_it_is_missing_or_cannot_be_
     ledger.refusals.insert("mine".into(), "exceeded quota".into());
     ledger.pass();
     let state = ledger.state();
-    assert!(state.contains("not notice the loss of mine") && state.ends_with("exceeded quota"), "{state}");
+    assert!(
+        state.contains("not notice the loss of mine") && state.ends_with("exceeded quota"),
+        "{state}"
+    );
 
     ledger.refusals.clear();
     ledger.existence.insert("mine".into(), false);

@@ -183,6 +183,7 @@ async fn get_status(
         observers_problem: node.observers_problem,
         ledger_links: node.ledger_links,
         links_problem: node.links_problem,
+        store_problem: node.store_problem,
         signer_problem: node.signer_problem,
         sinks: node.sinks,
         validator: node.validator,

@@ -8,7 +8,9 @@ use std::{
     time::Duration,
 };
 
-use cairn_api_types::{ApprovalRequest, NodeIdentity, NodeStatus, RecoveryRequest};
+use cairn_api_types::{
+    ApprovalRequest, NodeIdentity, NodeStatus, RecoveryRequest, erasures::ErasureProgress,
+};
 use cairn_base::{
     clock::Stopwatch,
     exit::{ExitCode, Failure},
@@ -297,7 +299,7 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
             ),
         ),
     ];
-    fields.extend(status.erasure.and_then(|it| it.problem).map(|why| ("erasure", why)));
+    fields.extend(status.erasure.and_then(unfinished_erasures).map(|text| ("erasure", text)));
     let without = document.terms().into_iter().flat_map(|terms| &terms.without);
     fields.extend(without.map(|name| {
         ("next", format!("if {name} is gone for good: cairn federation propose remove {name} --key member.key"))
@@ -305,6 +307,18 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
     let json =
         json!({ "height": height, "block_id": block, "kept_time_ms": kept_time_ms(&header) });
     Ok(Printed::fields(&fields, json))
+}
+
+/// What the validator has left to do for erasures. Without a pending one, its problem says all itself.
+fn unfinished_erasures(progress: ErasureProgress) -> Option<String> {
+    let why = progress.problem?;
+    if progress.pending == 0 {
+        return Some(why);
+    }
+    Some(format!(
+        "this validator has not checked yet that all erased data is gone, so it confirms no erasure: {why}. \
+         The recovery is complete, and the validator tries again by itself: mend that cause if cairn status still shows it"
+    ))
 }
 
 /// The time of the last block that a recovery keeps. Its own block is one millisecond later.
@@ -422,4 +436,20 @@ fn write_new(path: &Path, document: &Document) -> Result<(), Failure> {
 fn unwritable(path: &Path, error: &std::io::Error) -> Failure {
     let code = ExitCode::Failed.or_full(error);
     Failure::new(code, format!("{} cannot be written: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ErasureProgress, unfinished_erasures};
+
+    #[test]
+    fn a_problem_of_erasures_comes_with_what_is_unchecked_and_what_to_do() {
+        assert_eq!(unfinished_erasures(ErasureProgress::default()), None);
+        let problem = Some("PD does not answer".to_owned());
+        let progress = ErasureProgress { pending: 1, problem, ..ErasureProgress::default() };
+        let row = unfinished_erasures(progress).unwrap();
+        for words in ["erased data is gone", "PD does not answer", "cairn status"] {
+            assert!(row.contains(words), "{row}");
+        }
+    }
 }

@@ -86,11 +86,14 @@ impl KeyPlace for KeyFile {
     }
 
     fn replace(&self, expected: Option<&[u8]>, new: Option<&[u8]>) -> io::Result<()> {
+        // The target of a link is replaced, or it would keep the old key.
+        let path = self.0.canonicalize().unwrap_or_else(|_| self.0.clone());
+        // Ledgers that share the file take turns. Errors are ignored, because NFS cannot lock a directory.
+        let directory = fs::File::open(path.with_file_name("."));
+        let _locked = directory.and_then(|directory| directory.lock().map(|()| directory));
         if self.read()?.as_deref() != expected {
             return Err(io::Error::other("another process has just changed it"));
         }
-        // The target of a link is replaced, or it would keep the old key.
-        let path = self.0.canonicalize().unwrap_or_else(|_| self.0.clone());
         let replaced = match new {
             Some(new) => files::replace(&path, FileKind::Key, |file| file.write_all(new)),
             None => fs::remove_file(&path).and_then(|()| files::sync_directory_of(&path)),

@@ -1,7 +1,8 @@
 //! Keeps the resume key in one entry of a Kubernetes Secret, which all validators of a ledger share.
 
 use std::{
-    env, fmt, fs, io,
+    env, fmt, fs,
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -62,14 +63,16 @@ impl SecretEntry {
         };
         let mut response = response.map_err(io::Error::other)?;
         let body = response.body_mut().read_to_vec().map_err(io::Error::other)?;
-        let why = match response.status().as_u16() {
-            200 => return Ok(Some(serde_json::from_slice(&body)?)),
-            409 => return Ok(None),
-            404 => "it does not exist yet".to_owned(),
-            401 | 403 => "the pod's service account needs the rights get and patch for it".into(),
-            other => format!("the API server answers with status {other}"),
-        };
-        Err(io::Error::other(why))
+        match response.status().as_u16() {
+            200 => Ok(Some(serde_json::from_slice(&body)?)),
+            409 => Ok(None),
+            404 => Err(io::Error::new(ErrorKind::NotFound, "it does not exist yet")),
+            401 | 403 => {
+                let why = "the pod's service account needs the rights get and patch for it";
+                Err(io::Error::new(ErrorKind::PermissionDenied, why))
+            }
+            other => Err(io::Error::other(format!("the API server answers with status {other}"))),
+        }
     }
 
     fn get(&self) -> io::Result<Value> {
@@ -199,9 +202,9 @@ mod tests {
         });
         let (first, second) = (Some(&b"first"[..]), Some(&b"second"[..]));
         block_in_place(|| {
-            assert!(alice.read().unwrap_err().to_string().contains("get and patch"));
+            assert_eq!(alice.read().unwrap_err().kind(), ErrorKind::PermissionDenied);
             write("token", "current");
-            assert!(alice.read().unwrap_err().to_string().contains("does not exist"));
+            assert_eq!(alice.read().unwrap_err().kind(), ErrorKind::NotFound);
             server.lock().data = Some(Value::Null);
             assert_eq!(alice.read().unwrap(), None);
             server.lock().races = 3;

@@ -27,6 +27,7 @@ use tokio::sync::watch;
 use super::{
     known_height::KnownHeight,
     log,
+    missing_blocks::{after_loss, damaged_because},
     quorum::{self, QuorumView},
     readiness::{PEERS_WITHIN, StartFacts},
     serving::Serving,
@@ -166,6 +167,8 @@ impl StatusReporter {
         let best = self.best_height(chain, is_cut_off);
         let behind = best.0.saturating_sub(chain.tip.height.0);
         let unavailable_because = self.chain_store.unavailable_because();
+        let lost_to = self.lost_to(chain);
+        let store_problem = damaged_because(&self.store.damaged());
         let not_voting_because = self.not_voting_because(chain, behind);
         self.reports.set_voting(not_voting_because.is_none());
         let is_voting = |peer: &Peer| {
@@ -195,11 +198,20 @@ impl StatusReporter {
         let no_quorum_because = self.no_quorum_because(chain, view.no_quorum_because());
         let no_quorum_because = no_quorum_because.map(|why| {
             let tikv = self.store.status().tikv;
-            view.with_tikv(why, tikv.is_some_and(|tikv| tikv.unreachable_because.is_some()))
+            let is_unreachable = tikv.is_some_and(|tikv| tikv.unreachable_because.is_some());
+            after_loss(view.with_tikv(why, is_unreachable), lost_to)
         });
         self.update_catching_up(chain, behind, view.no_quorum_because().is_none());
-        let not_ready_because =
-            self.not_ready_because(chain, behind, unavailable_because.as_deref());
+        let unreachable =
+            unavailable_because.as_ref().map(|why| format!("the store cannot be reached: {why}"));
+        let not_ready_because = match lost_to {
+            Some(highest) => {
+                let lost = self.lost_blocks_because(chain, highest);
+                let others = [unreachable, store_problem.clone()].into_iter().flatten();
+                Some(others.fold(lost, |all, next| format!("{all}; {next}")))
+            }
+            None => unreachable.or_else(|| self.not_ready_because(chain, behind)),
+        };
         let leader = match self.leader_of(&lead) {
             Some(leader) if no_leader_because.is_none() => Some(self.mesh.name(leader)),
             _ => None,
@@ -218,6 +230,8 @@ impl StatusReporter {
             leads: lead == Lead::Here,
             leader,
             no_leader_because,
+            store_problem,
+            lost_blocks_to: lost_to.map(|height| height.0),
             ..self.read_facts(chain)
         }
     }
@@ -373,6 +387,7 @@ impl StatusReporter {
 
     fn not_voting_because(&self, chain: &ChainStatus, behind: u64) -> Option<String> {
         let no_key_because = self.no_key_because.borrow().clone();
+        let no_key_because = no_key_because.map(|why| after_loss(why, self.lost_to(chain)));
         let facts = VotingFacts {
             no_key_because: no_key_because.as_deref(),
             signs_from: chain.signs_from,
@@ -410,25 +425,24 @@ impl StatusReporter {
         }
     }
 
-    fn not_ready_because(
-        &self,
-        chain: &ChainStatus,
-        behind: u64,
-        unavailable_because: Option<&str>,
-    ) -> Option<String> {
-        if let Some(why) = unavailable_because {
-            Some(format!("the store cannot be reached: {why}"))
-        } else if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
+    /// The highest block that was ever stored here, if the store lacks it.
+    fn lost_to(&self, chain: &ChainStatus) -> Option<Height> {
+        (chain.tip.height < self.highest_stored_height).then_some(self.highest_stored_height)
+    }
+
+    fn lost_blocks_because(&self, chain: &ChainStatus, highest: Height) -> String {
+        let tip = chain.tip.height;
+        if chain.best_peer > tip {
+            format!("it has {tip} blocks of the {highest} that it had once")
+        } else {
+            lost_blocks_because(tip, highest, self.set.validators().len() > 1 || self.expects_peers)
+        }
+    }
+
+    /// Why a validator is not ready whose store is reachable, and has lost no blocks.
+    fn not_ready_because(&self, chain: &ChainStatus, behind: u64) -> Option<String> {
+        if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
             Some(why)
-        } else if chain.tip.height < self.highest_stored_height {
-            let tip = chain.tip.height;
-            let highest = self.highest_stored_height;
-            let has_peers = self.set.validators().len() > 1 || self.expects_peers;
-            Some(if chain.best_peer > tip {
-                format!("it has {tip} blocks of the {highest} that it had once")
-            } else {
-                lost_blocks_because(tip, highest, has_peers)
-            })
         } else if behind > READY_WITHIN_BLOCKS {
             Some(format!("{behind} blocks behind the best peer"))
         } else if let Some(why) = self.pruner.incomplete_because() {
