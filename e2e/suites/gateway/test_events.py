@@ -74,6 +74,10 @@ class Events(Shipping):
             self.assertEqual(self.api.get(f"{path}?reader=office")["data"], {"deal": {"price": "SECRET"}, "deal.id": 1})
             twice = creation | {"data": {"deal.price": "SECRET", "deal": {"price": 1}}}
             self.assertIn("would be sent in clear", self.api.ask("POST", "assets", twice).json["detail"])
+        self.assertEqual(self.counts(self.ship("deals", '{"seq": 7, "deal": 1, "deal.price": "SECRET"}')), [0, 0, 1])
+        self.assertNotIn("SECRET", json.dumps(self.stand_ins("deals")))
+        self.assertEqual(self.counts(self.ship("deals", json.dumps({"seq": 8} | twice["data"]))), [0, 0, 1])
+        self.assertEqual(len(self.rows("deals", filter="asset.seq = 8")), 1)
 
     def test_an_attribute_of_otlp_is_sealed_and_a_faulty_record_keeps_its_id(self) -> None:
         self.api.post("accounts/office/reader-key", {})

@@ -193,6 +193,7 @@ impl StandIn {
         demands.set_if_valid(&mut data, STAND_IN, quoted(&self.code));
         for (name, value) in self.fields.iter().filter(|_| form == Form::Whole) {
             let is_free = name != STAND_IN && !unique_names.contains(&name.as_str());
+            let is_free = is_free && !demands.may_collide(&data, name);
             if is_free && demands.set_if_valid(&mut data, name, value.clone()) {
                 placeholders.retain(|placeholder| placeholder != name);
             }
@@ -202,6 +203,15 @@ impl StandIn {
 }
 
 impl Demands {
+    /// Whether a name with dots would be nested for a seal into a member that the data has. If its place there is taken,
+    /// the stand-in would lose all its fields.
+    fn may_collide(&self, data: &Members, name: &str) -> bool {
+        let sealed = self.class.iter().flat_map(|class| &class.sealed);
+        let mut paths = sealed.filter_map(|sealed| sealed.field.strip_prefix("data."));
+        name.split_once('.').is_some_and(|(outer, _)| data.contains_key(outer))
+            && paths.any(|path| path.split('.').zip(name.split('.')).all(|(own, part)| own == part))
+    }
+
     /// Gives a unique field a value that is unlikely to be taken: the longest random number that fits the schema, or
     /// else its present value with random characters wherever they fit.
     fn set_random(&self, data: &mut Members, path: &str) {
