@@ -10,7 +10,7 @@ use crate::{Client, Height, Result, Reversal, create::KnownClasses, idempotency:
 const WINDOW_FIRST: usize = 64;
 const WINDOW_GROWTH: usize = 4;
 
-/// The answers for a window of requests.
+/// The answers for a window of a round's requests. No request joins a round later, so they are newer than each.
 #[derive(Default)]
 pub(super) struct ReadAhead {
     /// The client that has them.
@@ -24,7 +24,25 @@ pub(super) struct ReadAhead {
 }
 
 impl ReadAhead {
-    /// Gives the turn to the next request. `later` are those that follow it.
+    /// The first window of each of several rounds, whose reads share requests. `None` if fewer than two have any.
+    pub(super) fn of_rounds<'a, Requests: Iterator<Item = &'a WriteRequest>>(
+        client: &Client,
+        rounds: impl Iterator<Item = Requests>,
+    ) -> Option<Vec<Self>> {
+        let classes = KnownClasses::default();
+        let window =
+            |requests: Requests| steps_with_reads(client, requests, WINDOW_FIRST, &classes);
+        let windows = Vec::from_iter(rounds.map(window));
+        windows.iter().filter(|steps| !steps.is_empty()).nth(1)?;
+        let view = read_for(client, &windows.concat(), &classes);
+        let of_round = |steps: &Vec<&Step>| {
+            let left = if steps.is_empty() { 0 } else { WINDOW_FIRST };
+            Self { view: view.clone(), window: left, left, is_used: false }
+        };
+        Some(windows.iter().map(of_round).collect())
+    }
+
+    /// Gives the turn to the next request of its round. `later` are those that follow it.
     pub(super) fn advance<'a>(
         &mut self,
         client: &Client,
@@ -32,26 +50,15 @@ impl ReadAhead {
         later: impl Iterator<Item = &'a WriteRequest>,
         classes: &KnownClasses,
     ) {
-        let has_reads = |step: &&Step| step.has_reads(client, classes);
         // An act reads again after the merges that it has committed.
-        self.is_used = request.steps.iter().any(|step| has_reads(&step))
+        self.is_used = request.steps.iter().any(|step| step.has_reads(client, classes))
             && !request.steps.iter().any(|step| matches!(step.change, Change::Act(_)));
         if self.is_used && self.left == 0 {
             self.window = (self.window * WINDOW_GROWTH).max(WINDOW_FIRST);
-            let requests = Vec::from_iter([request].into_iter().chain(later).take(self.window));
-            self.left = requests.len();
-            // The second update of a record has to wait for the first.
-            let mut records = HashSet::new();
-            let is_in_round = |step: &&Step| match &step.change {
-                Change::Update(update) => records.insert(update.record),
-                _ => true,
-            };
-            let steps =
-                requests.into_iter().flat_map(|request| &request.steps).take_while(is_in_round);
-            let steps = Vec::from_iter(steps.filter(has_reads));
-            // The draft meets any error again.
-            self.view = (steps.len() > 1)
-                .then(|| client.read_ahead(&steps, |view, step| drop(step.read(view, classes))));
+            self.left = self.window;
+            let requests = [request].into_iter().chain(later);
+            let steps = steps_with_reads(client, requests, self.window, classes);
+            self.view = read_for(client, &steps, classes);
         }
         self.left = self.left.saturating_sub(1);
     }
@@ -60,6 +67,28 @@ impl ReadAhead {
     pub(super) fn client<'a>(&'a self, plain: &'a Client) -> &'a Client {
         self.view.as_ref().filter(|_| self.is_used).unwrap_or(plain)
     }
+}
+
+/// The steps that have reads, of so many first requests of a round.
+fn steps_with_reads<'a>(
+    client: &Client,
+    requests: impl Iterator<Item = &'a WriteRequest>,
+    window: usize,
+    classes: &KnownClasses,
+) -> Vec<&'a Step> {
+    // The second update of a record has to wait for the first.
+    let mut records = HashSet::new();
+    let is_in_round = |step: &&Step| match &step.change {
+        Change::Update(update) => records.insert(update.record),
+        _ => true,
+    };
+    let steps = requests.take(window).flat_map(|request| &request.steps).take_while(is_in_round);
+    steps.filter(|step| step.has_reads(client, classes)).collect()
+}
+
+/// A client with the answers for several steps. A draft meets any error again.
+fn read_for(client: &Client, steps: &[&Step], classes: &KnownClasses) -> Option<Client> {
+    (steps.len() > 1).then(|| client.read_ahead(steps, |view, step| drop(step.read(view, classes))))
 }
 
 impl Step {

@@ -30,6 +30,7 @@ use self::{
 };
 use super::{
     Account, Outcome,
+    ahead::ReadAhead,
     memory::{LastRound, Memory},
     queue::CallId,
     queued::{Answer, QueuedRequest},
@@ -59,6 +60,7 @@ pub(super) struct Round {
     memories: HashMap<Account, Memory>,
     /// What the shared read has found for some of the accounts.
     listings: HashMap<Account, Listing>,
+    ahead: ReadAhead,
     /// They are not signed, or have to be signed again.
     requests: VecDeque<QueuedRequest>,
     chain: Chain,
@@ -105,6 +107,7 @@ impl Round {
             progress: Progress::Unsigned,
             memories,
             listings: HashMap::new(),
+            ahead: ReadAhead::default(),
             requests,
             chain: Chain::default(),
             outage: None,

@@ -7,7 +7,7 @@ use crate::{
     BATCH_BYTES_MAX, BATCH_MAX, FreezeTarget, OutputReference, Parsed, Sent, Unspent,
     create::KnownClasses,
     transfer::{covering, payment::Payment},
-    writes::{Account, Change, Step, ahead::ReadAhead, queued::QueuedRequest},
+    writes::{Account, Change, Step, queued::QueuedRequest},
 };
 
 /// What has become of a request whose turn it was to be signed.
@@ -34,7 +34,6 @@ pub(super) struct ChainDraft {
     pub(super) signed: VecDeque<SignedRequest>,
     pub(super) purses: HashMap<Account, Purse>,
     pub(super) classes: KnownClasses,
-    pub(super) ahead: ReadAhead,
     spent: HashSet<OutputReference>,
     transactions: usize,
     bytes: usize,

@@ -1,5 +1,5 @@
 //! The one read with which the rounds of all accounts begin: the idempotency keys of their requests, and outputs for
-//! the payers whose remembered ones are too few.
+//! the payers whose remembered ones are too few. The reads of their updates, freezes and refunds follow it in bulk.
 //!
 //! It only saves reads. A round reads by itself whatever this has not settled: a used key, joint outputs, a pruned
 //! transaction, and everything at a validator that lacks the route.
@@ -24,7 +24,7 @@ use crate::{
     Client, Error, ErrorCode, Fault, OutputReference, Query, Result, Transient, Unspent,
     transfer::wallet::{Makers, is_made_by},
     unspent::sum,
-    writes::{Account, Change, queued::QueuedRequest},
+    writes::{Account, Change, ahead::ReadAhead, queued::QueuedRequest},
 };
 
 /// An account whose remembered outputs have run out reads enough for so many further payments.
@@ -95,6 +95,11 @@ impl Round {
         for (wanted, listing) in questions.accounts.iter().zip(answers.listings) {
             let account = Account::new(wanted.funds.asset_id, &[wanted.funds.public_key]);
             rounds[wanted.round].listings.extend(listing.map(|listing| (account, listing)));
+        }
+        if rounds.len() > 1 && rounds.iter().all(|round| round.outage.is_none()) {
+            let writes = rounds.iter().map(|round| round.requests.iter().map(|it| &it.write));
+            let windows = ReadAhead::of_rounds(&client, writes).unwrap_or_default();
+            rounds.iter_mut().zip(windows).for_each(|(round, ahead)| round.ahead = ahead);
         }
     }
 

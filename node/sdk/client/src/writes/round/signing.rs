@@ -35,9 +35,9 @@ impl Round {
             return Ok(Signing::Later);
         }
         let later = self.requests.iter().map(|later| &later.write);
-        draft.ahead.advance(&self.client, &request.write, later, &draft.classes);
+        self.ahead.advance(&self.client, &request.write, later, &draft.classes);
         request.complete(&self.client)?;
-        if let Some(own) = self.with_own_keys(request, draft)? {
+        if let Some(own) = self.with_own_keys(request)? {
             return Ok(Signing::Done(vec![own]));
         }
         let Some(spent) = self.inputs(request, draft)? else { return Ok(Signing::Later) };
@@ -93,8 +93,8 @@ impl Round {
 
     /// Fails if the idempotency key of a transfer is used, unless that is the only step, and this request has sent it.
     /// The lookup has seen to a lone transfer.
-    fn with_own_keys(&self, request: &QueuedRequest, draft: &ChainDraft) -> Result<Option<Sent>> {
-        let client = draft.ahead.client(&self.client);
+    fn with_own_keys(&self, request: &QueuedRequest) -> Result<Option<Sent>> {
+        let client = self.ahead.client(&self.client);
         for payment in request.payments().filter(|_| !request.is_lone_transfer) {
             let Some(earlier) = payment.earlier(client, Height(0), None)? else { continue };
             if request.write.steps.len() == 1 && request.sent.contains(&earlier.sent.id) {
@@ -115,7 +115,7 @@ impl Round {
         let step = &request.write.steps[at];
         for _ in 0..PASSES_MAX {
             let error = match step.prepare_until(
-                draft.ahead.client(&self.client),
+                self.ahead.client(&self.client),
                 request.terms[at].as_ref(),
                 request.until,
                 &mut draft.classes,
