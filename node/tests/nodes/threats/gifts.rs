@@ -15,6 +15,8 @@ use crate::{
 
 const STRANGER: u8 = 4;
 const RECEIVER: u8 = 5;
+/// It owns none of the gifts' asset.
+const COSIGNER: u8 = 6;
 
 /// The amount of each payment. The oldest output is a gift of this amount, so that a payer would prefer it.
 const PAID: u64 = 10;
@@ -41,15 +43,20 @@ impl World {
         let Some(asset) = self.gifts else { return };
         let mut validators: Vec<_> = self.north.validators().collect();
         validators.sort_by_key(|it| !it.prunes());
+        let [receiver, cosigner] = [RECEIVER, COSIGNER].map(key);
         for node in validators {
-            let payment = Transfer::of(asset).to(key(STRANGER).public(), PAID);
             let client = client_of([node.url()]);
-            let payment = payment.idempotency_key(&node.name);
             if client.transaction(&asset).is_err_and(|it| it.is_pruned()) {
                 tell(format!("{} has pruned the gifts", node.name));
             }
-            let paid = until_known("a key pays", || client.transfer(&payment, &[&key(RECEIVER)]));
-            paid.unwrap_or_else(|error| panic!("a gift stops a payment at {}: {error}", node.name));
+            // One key reads its funds, which have no nested condition. Several keys choose among all their outputs.
+            for keys in [&[&receiver, &cosigner][..], &[&receiver]] {
+                let payment = Transfer::of(asset).to(key(STRANGER).public(), PAID);
+                let payment = payment.idempotency_key(format!("{} {}", node.name, keys.len()));
+                if let Err(error) = until_known("a key pays", || client.transfer(&payment, keys)) {
+                    panic!("a gift stops a payment at {}: {error}", node.name);
+                }
+            }
         }
     }
 }
