@@ -237,6 +237,16 @@ fn payouts_and_balances_take_no_request_or_block_for_each_row() {
     }
     let [_, again, _, batch_again, _] = costs[1];
     assert_eq!([again[1], batch_again[1]], [0, 0]);
+
+    // Each of these assets is an account of its own.
+    let mut table = "recipient,amount,reference,asset\n".to_owned();
+    for row in &bank.shell.values(&["balance", "--key", "b.key"])[..60] {
+        let id = row["asset_id"].as_str().unwrap();
+        writeln!(table, "@C,1,R-{id},{id}").unwrap();
+    }
+    bank.write_table(&table);
+    let [_, blocks] = bank.cost("asset pay pay.csv --key b.key --asset-column asset");
+    assert!(blocks <= 40, "60 assets have taken {blocks} blocks");
 }
 
 #[test]

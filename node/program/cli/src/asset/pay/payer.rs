@@ -3,6 +3,7 @@
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet, HashMap},
+    thread,
 };
 
 use cairn_base::{clock, exit::Failure};
@@ -281,28 +282,28 @@ impl<'a> Payer<'a> {
         )))
     }
 
-    /// Pays the rows of a round, in one call for each shard. Fails with the first error that is no refusal of a row.
+    /// Pays the rows of a round. Fails with the first error that is no refusal of a row.
     pub(super) fn pay(&self, payments: &mut [Payment], round: &[usize]) -> Result<(), Failure> {
-        let mut by_home = BTreeMap::<usize, Vec<usize>>::new();
-        round.iter().for_each(|&at| by_home.entry(payments[at].asset.home).or_default().push(at));
-        by_home.into_values().try_for_each(|due| self.pay_at_home(payments, due))
-    }
-
-    /// The same for rows whose assets have one home.
-    fn pay_at_home(&self, payments: &mut [Payment], mut due: Vec<usize>) -> Result<(), Failure> {
-        due.sort_by_key(|at| payments[*at].asset.id);
-        let mut transfers = Vec::with_capacity(due.len());
-        for of_asset in due.chunk_by(|at, next| payments[*at].asset.id == payments[*next].asset.id)
-        {
-            let account = &self.accounts[&payments[of_asset[0]].asset.id];
-            let rows = of_asset.iter().map(|at| &payments[*at]);
+        let mut by_asset = BTreeMap::<TransactionId, Vec<usize>>::new();
+        round.iter().for_each(|&at| by_asset.entry(payments[at].asset.id).or_default().push(at));
+        let mut calls = Vec::new();
+        for (asset, due) in &by_asset {
+            let account = &self.accounts[asset];
+            let rows = due.iter().map(|at| &payments[*at]);
             self.gather(account, rows.clone().map(|row| u128::from(row.amount)).sum())?;
-            transfers.extend(rows.map(|row| account.transfer(row, self.is_batch)));
+            let transfers = Vec::from_iter(rows.map(|row| account.transfer(row, self.is_batch)));
+            calls.push((&account.client, transfers));
         }
-        let home = &self.accounts[&payments[due[0]].asset.id].client;
-        let outcomes = home.transfer_each(&transfers, &self.keys);
+        // One call pays its assets in turn. Calls at the same moment share requests and blocks, on each shard.
+        let keys = &self.keys;
+        let outcomes = thread::scope(|scope| {
+            let threads = Vec::from_iter(calls.iter().map(|(client, transfers)| {
+                scope.spawn(move || client.transfer_each(transfers, keys))
+            }));
+            Vec::from_iter(threads.into_iter().flat_map(|it| it.join().expect("no payment panics")))
+        });
         let mut first_error = None;
-        for (at, outcome) in due.into_iter().zip(outcomes) {
+        for (at, outcome) in by_asset.into_values().flatten().zip(outcomes) {
             let payment = &mut payments[at];
             match outcome {
                 Ok(sent) => {
