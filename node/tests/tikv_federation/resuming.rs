@@ -7,6 +7,7 @@ use cairn_client::{
     keys::generate,
 };
 use cairn_ledger::{erasure::Ground, ids::TransactionId};
+use cairn_tikv::Write;
 use serde_json::{Value, json};
 
 use super::{
@@ -70,6 +71,17 @@ impl Shop {
             let api = self.federation.nodes[0].api;
             until("they are committed", || client::Client::new().commit_many(api, &assets));
         }
+    }
+
+    /// Waits until TiKV has all blocks of all validators, and returns their number.
+    fn moved_height(&self) -> u64 {
+        let nodes = &self.federation.nodes;
+        until("TiKV has all blocks", || {
+            let height = nodes[0].end()?;
+            let tip =
+                |node: &Node| self.admin.tip_and_last_block(&self.admin.state_prefix(&node.name)).0;
+            nodes.iter().all(|node| tip(node) == height).then_some(height)
+        })
     }
 
     /// The volumes of a validator that have keys in TiKV: the first and the last.
@@ -242,6 +254,62 @@ fn after_the_loss_of_all_volumes_a_recovery_keeps_every_block_and_no_erased_data
     }
     shop.federation.agrees_on(&acknowledged);
     shop.federation.nothing_alarming();
+}
+
+#[test]
+fn after_a_rollback_and_restarts_only_an_explicit_recovery_abandons_the_lost_blocks() {
+    let mut shop = Shop::open("resuming-rollback");
+    shop.order("qzmarzipan");
+    shop.federation.nodes.iter().for_each(is_resumable);
+    let kept = shop.moved_height();
+    let stores = |end: char| format!("{}/v{end}", shop.admin.prefix).into_bytes();
+    let stores = stores('-')..stores('.');
+    let copy = shop.admin.scan(stores.clone(), 10_000, false);
+    shop.grow(4);
+    let highest = shop.moved_height();
+    // The new volumes have no journal that knows the height.
+    shop.federation.nodes.iter_mut().for_each(lose_volume);
+    shop.federation.nodes.iter_mut().for_each(start);
+    for node in &mut shop.federation.nodes {
+        until("it has its blocks", || node.height().filter(|it| *it == highest));
+        node.kill();
+    }
+    let present = shop.admin.scan(stores, 10_000, false);
+    shop.admin.write(present.into_iter().map(|(key, _)| Write::Delete(key)).collect());
+    shop.admin.write(copy.into_iter().map(|(key, value)| Write::Put(key, value)).collect());
+
+    let lost = format!("it has {kept} blocks of the {highest} that it had once");
+    let names_the_loss = |node: &Node| {
+        until("it names the loss, and is connected", || {
+            let status = node.status()?;
+            let is_named = status["not_ready_because"].as_str()?.starts_with(&lost);
+            (is_named && status["peers"].as_array()?.len() == 3).then_some(())
+        });
+    };
+    shop.federation.nodes.iter_mut().for_each(start);
+    shop.federation.nodes.iter().for_each(names_the_loss);
+    shop.federation.nodes.iter_mut().for_each(Node::kill);
+    shop.federation.nodes.iter_mut().for_each(start);
+    let nodes = &shop.federation.nodes;
+    nodes.iter().for_each(names_the_loss);
+    for node in nodes {
+        until("it sees no quorum", || node.status().filter(|it| it["quorum"] == false));
+    }
+
+    let recover = |node: &Node, code: i32, step: &str| {
+        run(node, code, &format!("federation recover {step} --admin 127.0.0.1:{}", node.admin));
+    };
+    recover(&nodes[0], 1, "--out ../recovery.json");
+    recover(&nodes[0], 0, "--out ../recovery.json --discard-undecided");
+    for node in nodes {
+        recover(node, 0, "sign ../recovery.json --key member.key");
+    }
+    recover(&nodes[0], 0, "apply ../recovery.json");
+    for node in nodes {
+        until("it is ready", || node.status().filter(|it| it["ready"] == true));
+        assert!(node.height().unwrap() < highest);
+    }
+    nodes[0].commits();
 }
 
 /// The bytes that a process has received on its open connections; `None` without `ss`.
