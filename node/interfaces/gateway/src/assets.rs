@@ -142,6 +142,14 @@ impl Call<'_> {
             return Ok(id);
         }
         let asked = Asked::now(self.client);
+        if let AssetName::OnlyOf(class) = name
+            && !self.ledger.has_shards()
+            && let Some(((id, _), _)) = names.get(&text, self.client)
+            && block_in_place(|| self.ledger.first().is_still_only_asset(class, id))?
+        {
+            names.insert(text, (id, false), asked);
+            return Ok(id);
+        }
         let resolved = block_in_place(|| self.ledger.first().resolve_now(name))?;
         if !resolved.can_move && text.len() <= REMEMBERED_NAME_BYTES_MAX {
             names.insert(text, (resolved.id, resolved.is_lasting), asked);

@@ -180,6 +180,15 @@ impl Client {
         })
     }
 
+    /// Whether an asset that a class's name has meant is still its only one on this ledger. It sees every block that is
+    /// decided, with half the requests of [`Client::resolve_now`].
+    #[doc(hidden)]
+    pub fn is_still_only_asset(&self, class: &str, id: TransactionId) -> Result<bool> {
+        self.current_height()?;
+        let assets = self.assets(Query::new().class(class).page_size(2)).items().take(2);
+        Ok(assets.map(|asset| Ok(asset?.id)).collect::<Result<Vec<_>>>()? == [id])
+    }
+
     fn resolve_in(
         &self,
         class: Class,
