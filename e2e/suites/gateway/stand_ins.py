@@ -1,9 +1,10 @@
-"""Stand-ins for validators, in front of the real one on BASE_PORT."""
+"""Stand-ins for validators, in front of the real one on BASE_PORT, and a connection that can stall."""
 
 import json
 import re
+import socket
 import threading
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from gateways import BASE_PORT, Json, request
@@ -54,3 +55,30 @@ def serve(stack: ExitStack, stand_in: type[WithoutStatuses], port: int) -> str:
     threading.Thread(target=server.serve_forever).start()
     stack.callback(server.shutdown)
     return f"http://127.0.0.1:{port}"
+
+
+class Link:
+    """Passes connections on to a port. While it is stalled, it keeps back what the gateway sends."""
+
+    def __init__(self, stack: ExitStack, port: int, target: int) -> None:
+        self.listener = stack.enter_context(socket.create_server(("127.0.0.1", port)))
+        self.target, self.flows = target, threading.Event()
+        self.bytes_copied = 0
+        self.flows.set()
+        stack.callback(self.listener.shutdown, socket.SHUT_RDWR)
+        stack.callback(self.flows.set)
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        with suppress(OSError):
+            while True:
+                near, far = self.listener.accept()[0], socket.create_connection(("127.0.0.1", self.target))
+                for ends in (near, far), (far, near):
+                    threading.Thread(target=self.copy, args=ends, daemon=True).start()
+
+    def copy(self, source: socket.socket, sink: socket.socket) -> None:
+        with suppress(OSError), source, sink:
+            while data := source.recv(65536):
+                self.flows.wait()
+                self.bytes_copied += len(data)
+                sink.sendall(data)

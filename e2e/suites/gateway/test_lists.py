@@ -2,7 +2,6 @@
 
 import json
 import socket
-import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
@@ -10,6 +9,7 @@ from contextlib import ExitStack, closing, suppress
 from waiting import until
 
 from gateways import BASE_PORT, Caller, Json, Ledger, Replica, configure, metric, request, run
+from stand_ins import Link
 
 PORT = BASE_PORT + 20
 GRANTS = """
@@ -58,31 +58,6 @@ def outcomes(answer: Json) -> list[Json]:
     problems = [item.get("problem") for item in answer["items"]]
     assert answer["failed"] == sum(map(bool, problems))
     return [(problem["code"], problem.get("field")) if problem else 200 for problem in problems]
-
-
-class Link:
-    """Passes connections on to a port. While it is stalled, it keeps back what the gateway sends."""
-
-    def __init__(self, stack: ExitStack, port: int, target: int) -> None:
-        self.listener = stack.enter_context(socket.create_server(("127.0.0.1", port)))
-        self.target, self.flows = target, threading.Event()
-        self.flows.set()
-        stack.callback(self.listener.shutdown, socket.SHUT_RDWR)
-        stack.callback(self.flows.set)
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self) -> None:
-        with suppress(OSError):
-            while True:
-                near, far = self.listener.accept()[0], socket.create_connection(("127.0.0.1", self.target))
-                for ends in (near, far), (far, near):
-                    threading.Thread(target=self.copy, args=ends, daemon=True).start()
-
-    def copy(self, source: socket.socket, sink: socket.socket) -> None:
-        with suppress(OSError), source, sink:
-            while data := source.recv(65536):
-                self.flows.wait()
-                sink.sendall(data)
 
 
 class Lists(unittest.TestCase):
