@@ -2,17 +2,19 @@
 import type { Api } from './api.js'
 import { cautionsOfParts, warned } from './cautions.js'
 import { allOf } from './conditions.js'
-import { PaymentError, unlessPruned } from './errors.js'
+import { isOvertaken, PaymentError, unlessPruned } from './errors.js'
 import { route } from './http.js'
 import { copiedObject } from './json.js'
 import { bareKey, type PublicKey, publicKeys, type Signer } from './keys.js'
 import { checkOnlyShard } from './links.js'
+import { isCommit, isInDoubt, senderOf, sendList } from './lists.js'
 import { checkOptions } from './options.js'
 import { Prepared } from './prepared.js'
 import { agreed, currentIfAbsent, onlyOutput, type Reads } from './reads.js'
 import { contended } from './records.js'
 import { type Power, staysAtHome } from './registers.js'
-import { type Sent, signAndSend } from './sending.js'
+import { committed, type Sent, Submission, signAndSend } from './sending.js'
+import type { Signed } from './signed.js'
 import { randomSalt, type Subject, type Terms } from './terms.js'
 
 /** The beginning of the note that follows the reason in the freeze of a descendant. */
@@ -74,9 +76,13 @@ export async function prepareFreeze(client: Reads, what: Frozen, frozen: boolean
     const why = 'the asset is frozen by the recall of another asset, whose end would also end this freeze'
     throw new PaymentError(`${why}: unfreeze it, and freeze it again`, { code: 'FROZEN' })
   }
-  // The ledger names the cause if this number is not the next one, as after the power was dropped.
+  return statement(client, data, termsAfter(last, what, frozen), keys)
+}
+
+/** The ledger names the cause if the number is not the next one, as after the power was dropped. */
+function termsAfter(last: Api['Freezes'], what: Frozen, frozen: boolean): Terms {
   const number = last.number + 1 + Number(frozen === (last.number % 2 === 1))
-  return statement(client, data, { about: what.about, freeze: { class: what.class, number, frozen } }, keys)
+  return { about: what.about, freeze: { class: what.class, number, frozen } }
 }
 
 export async function isOfRecall(client: Reads, freeze: string): Promise<boolean> {
@@ -97,6 +103,44 @@ export function setFrozen(
     const sent = prepared && (await signAndSend(client.http, prepared, signers))
     return sent && warns && 'asset' in what.about ? warned(sent, cautionsOfParts(client, what.about.asset)) : sent
   })
+}
+
+/** The statements share lists and blocks. One that a list does not commit, or that may be needless, is made alone. */
+export async function setAllFrozen(client: Reads, all: Frozen[], frozen: boolean, reason: string, signers: Signer[]) {
+  const [data, keys] = [{ reason: checkedReason(reason) }, publicKeys(signers)]
+  await client.currentHeight()
+  const alone: Frozen[] = []
+  const listed: { what: Frozen; signed: Signed }[] = []
+  for (const what of all) {
+    const last = await freezesOf(client, what)
+    const prepared = last.frozen !== frozen && (await statement(client, data, termsAfter(last, what, frozen), keys))
+    if (prepared) listed.push({ what, signed: (await prepared.sign(...signers)).signed() })
+    else alone.push(what)
+  }
+  const sent: Sent[] = []
+  while (listed.length > 0) {
+    const list = listed.splice(0, senderOf(client.http).countMax)
+    const answer = await sendList(
+      client.http,
+      list.map((it) => it.signed),
+    )
+    for (const [at, { what, signed }] of list.entries()) {
+      const report = answer.reports[at]
+      if (isCommit(report)) {
+        sent.push(committed(client.http, report, signed))
+        continue
+      }
+      const outcome = await new Submission(client.http, [signed]).after({ isLost: isInDoubt(answer, at) }).outlast()
+      if (Array.isArray(outcome)) sent.push(...outcome)
+      else if (isOvertaken(outcome)) alone.push(what)
+      else throw outcome
+    }
+  }
+  for (const what of alone) {
+    const own = await setFrozen(client, what, frozen, reason, signers, false)
+    if (own) sent.push(own)
+  }
+  return sent
 }
 
 export async function handOver(client: Reads, handover: Handover, signers: Signer[]): Promise<Sent | undefined> {

@@ -1,7 +1,7 @@
 // The recall of a lot: a freeze of it, and of all that was made from it.
 import type { Api } from './api.js'
 import { PaymentError } from './errors.js'
-import { checkedReason, type Frozen, frozenOf, isOfRecall, RECALL_NOTE, setFrozen } from './freezes.js'
+import { type Frozen, frozenOf, isOfRecall, RECALL_NOTE, setAllFrozen } from './freezes.js'
 import { publicKeys, type Signer } from './keys.js'
 import { checkOnlyShard } from './links.js'
 import { checkOptions } from './options.js'
@@ -27,17 +27,18 @@ export interface Recalled {
 
 export async function recall(client: Reads, given: Recall, signers: Signer[]): Promise<Recalled> {
   const sent = await setRoot(client, given, true, signers)
+  const targetFor = targetsOf(client, signers)
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
     const result: Recalled = { frozen: [], unreached: [], sent }
     const due: Frozen[] = []
     for (const relative of await currentDescendants(client, given.asset)) {
-      const target = !relative.state.frozen_by && (await targetFor(client, relative, signers))
+      const target = !relative.state.frozen_by && (await targetFor(relative))
       if (target) due.push(target)
       else if (relative.state.frozen_by) result.frozen.push(relative.asset.id)
       else if (relative.holders.length > 0) result.unreached.push(relative.asset.id)
     }
     if (due.length === 0) return result
-    sent.push(...(await setAll(client, due, true, `${given.reason}${RECALL_NOTE}${given.asset}]`, signers)))
+    sent.push(...(await setAllFrozen(client, due, true, `${given.reason}${RECALL_NOTE}${given.asset}]`, signers)))
   }
   throw new PaymentError(`new parts of ${given.asset} keep appearing: repeat the recall`, { code: 'CONTENDED' })
 }
@@ -52,9 +53,10 @@ export async function endRecall(client: Reads, given: Recall, signers: Signer[])
   const result: Recalled = { frozen: [], unreached: [], sent: await setRoot(client, given, false, signers) }
   const frozen = (await currentDescendants(client, given.asset)).filter(({ state }) => state.frozen_by)
   const recalled = new Map<string, Frozen>()
+  const targetFor = targetsOf(client, signers)
   for (const relative of frozen) {
     const isRecalled = await isOfRecall(client, String(relative.state.frozen_by))
-    const target = isRecalled && (await targetFor(client, relative, signers))
+    const target = isRecalled && (await targetFor(relative))
     if (target) recalled.set(relative.asset.id, target)
   }
   const due: Frozen[] = []
@@ -67,7 +69,7 @@ export async function endRecall(client: Reads, given: Recall, signers: Signer[])
     if (target) due.push(target)
     else result.frozen.push(asset.id)
   }
-  result.sent.push(...(await setAll(client, due, false, given.reason, signers)))
+  result.sent.push(...(await setAllFrozen(client, due, false, given.reason, signers)))
   return result
 }
 
@@ -75,16 +77,7 @@ async function setRoot(client: Reads, given: Recall, frozen: boolean, signers: S
   checkOptions(given, ['asset', 'reason'])
   const target = await frozenOf(client, { asset: given.asset }, [])
   await checkOnlyShard(client, 'the parts there', '`cairn authority freeze --descendants`')
-  return setAll(client, [target], frozen, checkedReason(given.reason), signers)
-}
-
-async function setAll(client: Reads, targets: Frozen[], frozen: boolean, reason: string, signers: Signer[]) {
-  const committed: Sent[] = []
-  for (const target of targets) {
-    const sent = await setFrozen(client, target, frozen, reason, signers, false)
-    if (sent) committed.push(sent)
-  }
-  return committed
+  return setAllFrozen(client, [target], frozen, given.reason, signers)
 }
 
 async function currentDescendants(client: Reads, asset: string): Promise<Api['Relative'][]> {
@@ -92,11 +85,23 @@ async function currentDescendants(client: Reads, asset: string): Promise<Api['Re
   return client.descendants(asset, { limit: 1000 }).toArray()
 }
 
-/** `undefined` unless these keys may freeze it. */
-async function targetFor(client: Reads, { asset }: Api['Relative'], signers: Signer[]): Promise<Frozen | undefined> {
-  const authority = asset.class && (await client.standing(asset.id)).authority
-  if (!asset.class || !authority?.may.includes('freeze')) return undefined
-  const signing = authority.keys.filter((key) => publicKeys(signers).includes(key))
-  const isEnough = signing.length > 0 && signing.length >= (authority.threshold ?? authority.keys.length)
-  return isEnough ? { class: asset.class.name, about: { asset: asset.id } } : undefined
+/**
+ * Gives `undefined` for an asset that these keys may not freeze. The version of its class decides that, unless it is a
+ * record.
+ */
+function targetsOf(client: Reads, signers: Signer[]) {
+  const ofVersions = new Map<string, boolean>()
+  return async ({ asset }: Api['Relative']): Promise<Frozen | undefined> => {
+    if (!asset.class) return undefined
+    const version = `${asset.class.name} ${asset.class.version}`
+    let mayFreeze = ofVersions.get(version)
+    if (mayFreeze === undefined) {
+      const { authority, rules } = await client.standing(asset.id)
+      const signing = authority?.keys.filter((key) => publicKeys(signers).includes(key)).length ?? 0
+      mayFreeze =
+        !!authority?.may.includes('freeze') && signing > 0 && signing >= (authority.threshold ?? authority.keys.length)
+      if (!rules.records) ofVersions.set(version, mayFreeze)
+    }
+    return mayFreeze ? { class: asset.class.name, about: { asset: asset.id } } : undefined
+  }
 }

@@ -11,13 +11,13 @@ from .addresses import public_key
 from .canonical import is_id
 from .creation import sign_and_send
 from .effects import Flow
-from .errors import PaymentError, Pruned
+from .errors import PaymentError, Pruned, Rejected
 from .keys import Signer
 from .links import check_only_shard
 from .response import answer_of
 from .rivals import until_first
 from .rules import stays_at_home
-from .sending import Sent
+from .sending import CONFLICTS, Failure, Sent, Submission, send_chain, sign
 from .session import Session, with_query
 from .standing import standing
 from .statements import numbered
@@ -106,6 +106,39 @@ def set_frozen(
     return until_first(attempt)
 
 
+def set_all_frozen(
+    session: Session, subjects: Sequence[Subject], frozen: bool, reason: str, keys: Sequence[Signer]
+) -> Flow[list[Sent]]:
+    """The statements share lists and blocks. One that needs a second opinion, or meets a rival, is made alone."""
+    yield from session.current_height()
+    signers = [it.public for it in keys]
+    signed: dict[Submission, Subject] = {}
+    alone = []
+    for subject in subjects:
+        last = yield from freezes_of(session, subject)
+        with answer_of(session.url):
+            number = None if last["frozen"] == frozen else _next_number(last, frozen)
+        if number is None:
+            alone.append(subject)
+        else:
+            prepared = yield from _numbered(session, subject, number, frozen, reason, signers)
+            signed[Submission(session, [(yield from sign(prepared, keys))])] = subject
+    outcomes: dict[Submission, Sent | Failure] = {}
+    yield from send_chain(session, list(signed), outcomes.__setitem__)
+    committed = []
+    for submission, outcome in outcomes.items():
+        if isinstance(outcome, Sent):
+            committed.append(outcome)
+        elif isinstance(outcome.error, Rejected) and outcome.error.code in CONFLICTS:
+            alone.append(signed[submission])
+        else:
+            raise outcome.error_of(submission)
+    for subject in alone:
+        if sent := (yield from set_frozen(session, subject, frozen, reason, keys)):
+            committed.append(sent)
+    return committed
+
+
 def is_of_a_recall(session: Session, freeze: str) -> Flow[bool]:
     return RECALL_NOTE in str(((yield from reads.transaction(session, freeze)).data or {}).get("reason"))
 
@@ -142,8 +175,18 @@ def _statement(
             if frozen and subject.asset and RECALL_NOTE not in reason:
                 yield from _check_outlasts_recalls(session, subject.asset, str(last["id"]))
             return None
-        # The ledger names the cause if this number is not the next one, as after the power was dropped.
-        number = last["number"] + 1 + (frozen == (last["number"] % 2 == 1))
+        number = _next_number(last, frozen)
+    return (yield from _numbered(session, subject, number, frozen, reason, signers))
+
+
+def _next_number(last: models.Freezes, frozen: bool) -> int:
+    """The ledger names the cause if this number is not the next one, as after the power was dropped."""
+    return last["number"] + 1 + (frozen == (last["number"] % 2 == 1))
+
+
+def _numbered(
+    session: Session, subject: Subject, number: int, frozen: bool, reason: str, signers: Sequence[str]
+) -> Flow[Prepared]:
     terms = {
         "about": {"asset": subject.asset} if subject.asset else {"key": subject.key},
         "freeze": {"class": subject.class_, "number": number, "frozen": frozen},

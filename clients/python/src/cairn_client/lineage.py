@@ -7,7 +7,7 @@ from . import models, reads
 from .canonical import checked_id
 from .effects import Flow, Items
 from .errors import PaymentError
-from .freezing import RECALL_NOTE, Subject, is_of_a_recall, set_frozen, subject_of
+from .freezing import RECALL_NOTE, Subject, is_of_a_recall, set_all_frozen, subject_of
 from .keys import Signer
 from .links import check_only_shard
 from .response import answer_of
@@ -41,19 +41,20 @@ def ancestors(session: Session, /, asset: str, **query: object) -> Items[models.
 def recall(session: Session, asset: str, key: Signer, *more: Signer, reason: str) -> Flow[Recall]:
     """Freeze an asset and all that was made from it. After an error, the same call completes the recall."""
     keys = [key, *more]
+    powers = _Powers(session, keys)
     sent = yield from _set_root(session, asset, True, reason, keys)
     for _ in range(_ROUNDS_MAX):
         result, due = Recall(sent=sent), []
         for relative in (yield from _current_descendants(session, asset)):
             if relative["state"].get("frozen_by"):
                 result.frozen.append(relative["asset"]["id"])
-            elif subject := (yield from _subject_for(session, relative, keys)):
+            elif subject := (yield from powers.subject_of(relative)):
                 due.append(subject)
             elif relative["holders"]:
                 result.unreached.append(relative["asset"]["id"])
         if not due:
             return result
-        sent += yield from _set_all(session, due, True, f"{reason}{RECALL_NOTE}{asset}]", keys)
+        sent += yield from set_all_frozen(session, due, True, f"{reason}{RECALL_NOTE}{asset}]", keys)
     raise PaymentError(f"new parts of {asset} keep appearing: repeat the recall", "CONTENDED")
 
 
@@ -63,6 +64,7 @@ def end_recall(session: Session, asset: str, key: Signer, *more: Signer, reason:
     One stays frozen if it was frozen by itself, or was also made from another frozen or withdrawn asset.
     """
     keys = [key, *more]
+    powers = _Powers(session, keys)
     yield from session.current_height()
     for parent in (yield from reads.asset(session, asset)).get("state", {}).get("frozen_parents", ()):
         remedy = "end that freeze first, or unfreeze each asset by itself"
@@ -74,7 +76,7 @@ def end_recall(session: Session, asset: str, key: Signer, *more: Signer, reason:
     recalled: dict[str, Subject] = {}
     for relative in frozen:
         is_of_recall = yield from is_of_a_recall(session, relative["state"]["frozen_by"])
-        if is_of_recall and (subject := (yield from _subject_for(session, relative, keys))):
+        if is_of_recall and (subject := (yield from powers.subject_of(relative))):
             recalled[relative["asset"]["id"]] = subject
     due = []
     for relative in frozen:
@@ -84,7 +86,7 @@ def end_recall(session: Session, asset: str, key: Signer, *more: Signer, reason:
             result.frozen.append(id)
         else:
             due.append(recalled[id])
-    result.sent.extend((yield from _set_all(session, due, False, reason, keys)))
+    result.sent.extend((yield from set_all_frozen(session, due, False, reason, keys)))
     return result
 
 
@@ -93,17 +95,7 @@ def _set_root(
 ) -> Flow[list[Sent]]:
     subject = yield from subject_of(session, checked_id(asset), None)
     yield from check_only_shard(session, "the parts there", "`cairn authority freeze --descendants`")
-    return (yield from _set_all(session, [subject], frozen, reason, keys))
-
-
-def _set_all(
-    session: Session, subjects: Sequence[Subject], frozen: bool, reason: str, keys: Sequence[Signer]
-) -> Flow[list[Sent]]:
-    committed = []
-    for subject in subjects:
-        if sent := (yield from set_frozen(session, subject, frozen, reason, keys)):
-            committed.append(sent)
-    return committed
+    return (yield from set_all_frozen(session, [subject], frozen, reason, keys))
 
 
 def _current_descendants(session: Session, asset: str) -> Flow[list[models.Relative]]:
@@ -118,14 +110,29 @@ def _current_descendants(session: Session, asset: str) -> Flow[list[models.Relat
             return rows
 
 
-def _subject_for(session: Session, relative: models.Relative, keys: Sequence[Signer]) -> Flow[Subject | None]:
-    """`None` unless these keys may freeze it."""
-    if not (class_ := relative["asset"]["class"]):
-        return None
-    id = relative["asset"]["id"]
-    authority = (yield from standing(session, id))["authority"]
-    if not authority or "freeze" not in authority["may"]:
-        return None
-    signers = {it.public for it in keys} & set(authority["keys"])
-    needed = authority.get("threshold") or len(authority["keys"])
-    return Subject(class_["name"], id, None) if signers and len(signers) >= needed else None
+@dataclass
+class _Powers:
+    """What some keys may freeze. The version of its class decides that for an asset, unless it is a record."""
+
+    session: Session
+    keys: Sequence[Signer]
+    of_versions: dict[tuple[str, int], bool] = field(default_factory=dict)
+
+    def subject_of(self, relative: models.Relative) -> Flow[Subject | None]:
+        """`None` unless these keys may freeze it."""
+        if not (class_ := relative["asset"]["class"]):
+            return None
+        id, version = relative["asset"]["id"], (class_["name"], class_["version"])
+        if (may_freeze := self.of_versions.get(version)) is None:
+            now = yield from standing(self.session, id)
+            may_freeze = self._suffice_for(now)
+            if not now["rules"].get("records"):
+                self.of_versions[version] = may_freeze
+        return Subject(class_["name"], id, None) if may_freeze else None
+
+    def _suffice_for(self, now: models.Standing) -> bool:
+        authority = now["authority"]
+        if not authority or "freeze" not in authority["may"]:
+            return False
+        signers = {it.public for it in self.keys} & set(authority["keys"])
+        return bool(signers) and len(signers) >= (authority.get("threshold") or len(authority["keys"]))
