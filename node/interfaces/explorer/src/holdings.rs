@@ -32,7 +32,7 @@ use crate::{
 /// Owners of a page.
 pub(super) const OWNERS_MAX: usize = if cfg!(test) { 100 } else { 500 };
 
-/// An asset with more unspent outputs shows its owners from the index, if that is available.
+/// The page of an asset or a key with more unspent outputs has only the sums of the index, if that is available.
 const SUMMED_OUTPUTS_MAX: usize = if cfg!(test) { 250 } else { 1000 };
 
 /// More owners are folded.
@@ -139,12 +139,7 @@ pub(super) fn of_key(
     balances: &Listed<Balance>,
 ) -> Result<Markup, ApiError> {
     let outputs = if balances.items.iter().any(|it| it.amounts.joint > 0) {
-        unspent::list_by_key(
-            reader.query(),
-            key,
-            reader.height,
-            reader.api.settings.unspent_outputs_max,
-        )?
+        unspent::list_by_key(reader.query(), key, reader.height, SUMMED_OUTPUTS_MAX)?
     } else {
         None
     };

@@ -107,6 +107,23 @@ async fn the_owners_of_many_outputs_come_from_the_index_with_the_largest_first()
 }
 
 #[tokio::test]
+async fn a_key_with_many_outputs_has_its_joint_total_from_the_index() {
+    let mut rows = Vec::new();
+    for payments in [300, 450] {
+        let world = world();
+        paid(&world, payments);
+        store(&world, &[create(&key(1), "house", &[(&[public(1), public(2)], 5)])]);
+        let path = format!("/explorer/keys/{}", public(2));
+        browse(&world, &path, HTML).await;
+        let before = world.store.counts.rows.load(Relaxed);
+        let page = browse(&world, &path, HTML).await.text;
+        rows.push(world.store.counts.rows.load(Relaxed) - before);
+        assert!(page.contains("with others</span>"), "{page}");
+    }
+    assert_eq!(rows[0], rows[1]);
+}
+
+#[tokio::test]
 async fn a_statement_has_pages_and_its_download_is_whole_or_refused() {
     let world = world();
     let made = paid(&world, 149);
