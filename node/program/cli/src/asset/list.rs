@@ -116,6 +116,7 @@ fn add_stops(
     owner: &PublicKey,
     stops: &mut Stops<'_>,
 ) -> Result<(), Failure> {
+    stops.prepare(owner, held.len())?;
     let mut frozen_in = BTreeMap::new();
     for holding in held.values_mut() {
         holding.stops = stops.of(&holding.local)?;

@@ -3,7 +3,13 @@
 use std::collections::HashMap;
 
 use cairn_base::{clock, exit::Failure};
-use cairn_client::{Error, Query, TransactionId, api::registers::AssetState};
+use cairn_client::{
+    Error, PublicKey, Query, TransactionId,
+    api::{
+        accounts::BalanceEntry,
+        registers::{AssetState, AssetStatus},
+    },
+};
 use cairn_tables::json::Json;
 
 use crate::context::{
@@ -12,7 +18,10 @@ use crate::context::{
     scales::has_registers,
 };
 
-/// Reads the states for a list whose items have none. Each asset takes a request.
+/// For so many assets, a request each costs no more than the list of their owner's balances.
+const SINGLE_READS_MAX: usize = 16;
+
+/// Reads the states for a list whose items have none. Each asset takes a request, unless a balance has shown its status.
 pub(crate) struct Stops<'a> {
     client: &'a Client,
     /// Whether a class of the ledger may stop an asset. It is read for the first row.
@@ -30,12 +39,32 @@ impl<'a> Stops<'a> {
         self.is_possible == Some(true)
     }
 
-    /// The [`words`] of an asset, by its id on this ledger.
-    pub(crate) fn of(&mut self, id: &TransactionId) -> Result<Vec<&'static str>, Failure> {
+    /// Prepares [`Self::of`] for so many assets of an owner: those whose balance is in force then take no request.
+    pub(crate) fn prepare(&mut self, owner: &PublicKey, assets: usize) -> Result<(), Failure> {
+        if assets <= SINGLE_READS_MAX || !self.read_is_possible()? {
+            return Ok(());
+        }
+        let path = format!("/api/v2/accounts/{owner}/balances");
+        let pages =
+            self.client.library().pages::<BalanceEntry>(&path, Query::new().page_size(1000));
+        // The owner may have far more assets than the list. Without balances, as after pruning, each asset is read.
+        for page in pages.take(assets.div_ceil(100)).map_while(Result::ok) {
+            let in_force = page.items.iter().filter(|it| it.status == Some(AssetStatus::InForce));
+            self.known.extend(in_force.map(|it| (it.balance.asset_id, Vec::new())));
+        }
+        Ok(())
+    }
+
+    fn read_is_possible(&mut self) -> Result<bool, Failure> {
         if self.is_possible.is_none() {
             self.is_possible = Some(has_stopping_class(self.client)?);
         }
-        if !self.is_possible() {
+        Ok(self.is_possible())
+    }
+
+    /// The [`words`] of an asset, by its id on this ledger.
+    pub(crate) fn of(&mut self, id: &TransactionId) -> Result<Vec<&'static str>, Failure> {
+        if !self.read_is_possible()? {
             return Ok(Vec::new());
         }
         if let Some(known) = self.known.get(id) {
@@ -103,4 +132,36 @@ fn has_stopping_class(client: &Client) -> Result<bool, Failure> {
             || ["authority", "expires_field", "records"].into_iter().any(has)
     };
     Ok(page.next_cursor.is_some() || page.items.iter().any(may_stop))
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::stub::Stub;
+    use serde_json::json;
+
+    use super::*;
+    use crate::context::profile::Settings;
+
+    #[test]
+    fn the_assets_in_force_take_one_request_together() {
+        for assets in [20, 200] {
+            let ids = Vec::from_iter((0..assets).map(|number| TransactionId([number; 32])));
+            let row = |id: &TransactionId| {
+                let status = if *id == ids[0] { "tainted" } else { "in_force" };
+                json!({
+                    "asset_id": id, "own": "1", "joint": "0", "escrow_in": "0", "escrow_out": "0", "status": status,
+                })
+            };
+            let items = Vec::from_iter(ids.iter().map(row));
+            let page = json!({"as_of": 7, "items": items, "next_cursor": null}).to_string();
+            let stub = Stub::start(vec![(200, page.as_str())]);
+            let settings = Settings { urls: vec![stub.url.clone()], ca: None, api_key: None };
+            let client = Client::with(settings).unwrap();
+            let mut stops = Stops { is_possible: Some(true), ..Stops::on(&client) };
+            stops.prepare(&PublicKey([1; 32]), ids.len()).unwrap();
+            assert!(ids[1..].iter().all(|id| stops.of(id).unwrap().is_empty()));
+            assert!(!stops.known.contains_key(&ids[0]));
+            assert_eq!(stub.asked().len(), 1);
+        }
+    }
 }
