@@ -267,20 +267,16 @@ fn list(
                         .iter()
                         .for_each(|it| note!("{}", harmless(it)));
                 }
-                let caveats = &known[&local];
-                let parties = [escrow.sender, escrow.receiver].into();
-                let frozen = caveats.frozen_owners(client, &parties)?;
-                let is_frozen =
-                    caveats.standing.frozen_by.is_some() || frozen.is_some_and(|it| it.has_any());
-                page.push(row(&escrow, caveats, is_frozen, now));
+                page.push(row(&escrow, &known[&local], now));
             }
             rows.print(page).map(drop)
         },
     )
 }
 
-/// `is_frozen` says whether the asset or a party is. That stops a claim, and no refund.
-fn row(escrow: &OpenEscrow, caveats: &Caveats, is_frozen: bool, now: u64) -> Row {
+fn row(escrow: &OpenEscrow, caveats: &Caveats, now: u64) -> Row {
+    // A freeze of the asset or of a party stops a claim, and no refund.
+    let is_frozen = escrow.frozen_by.is_some();
     let open_to = if now >= escrow.until_ms {
         "refund"
     } else if is_frozen {

@@ -202,10 +202,6 @@ impl Caveats {
 }
 
 impl FrozenOwners {
-    pub(crate) fn has_any(&self) -> bool {
-        !self.frozen.is_empty()
-    }
-
     /// The rows of a table. It asks `client` for the reasons.
     pub(crate) fn warnings(&self, client: &Client) -> Vec<(&'static str, String)> {
         let rows = self.frozen.iter().map(|(owner, id)| {
