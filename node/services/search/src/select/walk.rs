@@ -10,7 +10,8 @@ use std::cmp::Reverse;
 use cairn_ledger::{
     block::Place,
     ids::{Height, OutputReference, PublicKey, TransactionId},
-    rules::{OutputState, Reads},
+    registry::Registry,
+    rules::{OutputState, Reads, View},
 };
 use cairn_store::{
     AssetRange, OwnerRange, Spent, StoreError, UnspentList, UnspentOutput, UnspentRange,
@@ -21,7 +22,7 @@ use super::{
     reader::{Candidate, RowReader},
 };
 use crate::{
-    Row,
+    Label, Row,
     order::{Position, PositionedRow, SortKey},
 };
 
@@ -76,9 +77,10 @@ impl RowReader<'_> {
         let mut rows = Vec::new();
         let mut listed = 0;
         loop {
-            let part = self.store.unspent_outputs(&range)?;
+            let mut part = self.store.unspent_outputs(&range)?;
             listed += part.examined;
             if needs_transactions {
+                self.remove_other_classes(&mut part.outputs)?;
                 self.read_part(group_by_transaction(&part.outputs), &mut rows)?;
             } else {
                 let selected = part
@@ -103,6 +105,27 @@ impl RowReader<'_> {
             .steps
             .push(format!("{listed} outputs were looked at to find the unspent ones"));
         Ok(rows)
+    }
+
+    /// Removes the outputs whose assets have another class than the selected one. The state shows that, so their
+    /// transactions need not be read.
+    fn remove_other_classes(&self, outputs: &mut Vec<UnspentOutput>) -> Result<(), StoreError> {
+        let selected = self.selection.labels.iter().find_map(|label| match label {
+            Label::Class(name) => Some(name),
+            _ => None,
+        });
+        let Some(selected) = selected else { return Ok(()) };
+        Registry::with(
+            |reads| self.store.view(reads),
+            |registry| {
+                let view = View::default();
+                registry.prefetch_kinds(&view, outputs.iter().map(|output| output.row.asset));
+                outputs.retain(|output| {
+                    let class = registry.class_of(&view, output.row.asset);
+                    class.is_none_or(|class| class.name == *selected)
+                });
+            },
+        )
     }
 
     fn walk_owner(&mut self, owner: PublicKey) -> Result<Vec<PositionedRow>, StoreError> {

@@ -1,8 +1,8 @@
 //! Labels, dates and counts on a ledger with every kind of term.
 
 use cairn_api_types::AssetKind;
-use cairn_ledger::terms::Subject;
-use cairn_store::testing::TermsScenario;
+use cairn_ledger::terms::{ClassReference, Declares, Subject};
+use cairn_store::testing::{Draft, TermsScenario};
 
 use super::*;
 use crate::{IdPrefix, Label};
@@ -61,5 +61,42 @@ fn labels_and_heights_select_and_count_as_a_scan_does() {
         ] {
             assert_eq!(pages(&search, &selection), pages(&naive, &selection), "{selection:?}");
         }
+    }
+}
+
+#[test]
+fn the_unspent_outputs_of_other_classes_cost_no_transaction() {
+    for assets in [2, 20] {
+        let federation = Federation::newest(1);
+        let store = Arc::new(MemoryStore::new(&federation.genesis));
+        let owner = Arc::new(key(1));
+        let commit = |draft: Draft| {
+            let signed = draft.with(|it| it.chain = Some(federation.genesis.chain())).sign();
+            assert_eq!(federation.commit(&*store, &[signed.bytes]).header.committed, 1);
+        };
+        for (name, count) in [("ore", assets), ("gem", 1)] {
+            let class = serde_json::json!({
+                "name": name, "version": 1, "administrators": [], "issuers": [owner.public()],
+            });
+            let declaration = Draft::create(&owner, class);
+            commit(declaration.with(|it| it.declares = Some(Declares::Class)));
+            for number in 0..count {
+                let class =
+                    ClassReference { name: name.to_owned(), version: 1, unique: Vec::new() };
+                let draft = Draft::create(&owner, serde_json::json!({"number": number}));
+                commit(draft.with(|it| it.class = Some(class)));
+            }
+        }
+        let ledger = Ledger { federation, store, ..Ledger::new() };
+        let scratch = Scratch::absent();
+        let selection = Selection {
+            owner: Some(owner.public()),
+            spent: Some(false),
+            labels: vec![Label::Class("gem".to_owned())],
+            ..Selection::all(Rows::Outputs, ledger.tip())
+        };
+        let page = ledger.search(&scratch).select(&selection).unwrap().found;
+        // The two declarations have no class, and are read too.
+        assert_eq!((page.rows.len(), page.explanation.examined), (1, 3), "{assets} other assets");
     }
 }
