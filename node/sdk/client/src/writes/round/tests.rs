@@ -129,7 +129,12 @@ fn the_shared_read_confirms_an_output_only_as_its_transaction_has_it() {
 #[test]
 fn a_submitted_call_gets_each_outcome_once_also_after_a_panic() {
     let url = format!("http://{}", cairn_testing::closed_address());
-    let panicking = Client::builder([url]).token_source(|| -> String { panic!("no token") });
+    // The builder asks for the first token, and a thread of the queue for the next.
+    let own_thread = std::thread::current().id();
+    let panicking = Client::builder([url]).token_source(move || {
+        assert_eq!(std::thread::current().id(), own_thread, "this source has no further token");
+        "https://unused.example=1".to_owned()
+    });
     for (client, is_transient) in [(offline(), true), (panicking.build().unwrap(), false)] {
         let (reply, outcomes) = mpsc::channel();
         let requests = vec![payment(1, "a"), payment(1, " "), payment(2, "b")];
