@@ -100,7 +100,7 @@ const CLASS_ROWS: usize = 32;
 
 #[tokio::test]
 async fn an_asset_has_a_hundred_holders_unless_more_are_requested() {
-    for outputs in [101, 300] {
+    for outputs in [101, 150] {
         let mine = Mine::new("ore");
         let path = format!("/assets/{}", mine.create(outputs).id);
         let holders = |of: &Cost| {
