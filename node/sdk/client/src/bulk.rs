@@ -21,6 +21,7 @@ pub(crate) use self::joiner::Joiner;
 use crate::{
     Client, Error, Result, Transient,
     http::{Request, Response},
+    reads::STATUS,
 };
 
 /// The most items that share a snapshot.
@@ -213,11 +214,14 @@ impl View {
         send: impl FnOnce() -> Result<Response>,
     ) -> Result<Response> {
         let Self { snapshot, validator, misses } = self;
-        let question = Question::of(request).filter(|_| snapshot.holds());
+        // A client for a second opinion remembers nothing, so it would read the status for each item.
+        let is_status = validator.is_some() && request.path == STATUS;
+        let status = is_status.then(|| Question { target: STATUS.to_owned(), body: None });
+        let question = status.or_else(|| Question::of(request)).filter(|_| snapshot.holds());
         let known = question.as_ref().map_or(Known::Single, |it| snapshot.known(*validator, it));
         match (known, misses, &question) {
             (Known::Outcome(outcome), ..) => return outcome,
-            (Known::Nothing, Some(misses), Some(question)) => {
+            (Known::Nothing, Some(misses), Some(question)) if !is_status => {
                 let mut misses = lock(misses);
                 // A caller goes on to a further validator only because the last one has not answered yet.
                 if validator.is_none() || misses.iter().all(|miss| miss.validator == *validator) {
@@ -233,8 +237,8 @@ impl View {
             _ => {}
         }
         let response = send()?;
-        if let Some(question) = question.filter(|_| validator.is_none()) {
-            lock(&snapshot.answers).keep(None, question, Some(&response));
+        if let Some(question) = question.filter(|_| validator.is_none() || is_status) {
+            lock(&snapshot.answers).keep(*validator, question, Some(&response));
         }
         Ok(response)
     }
@@ -391,6 +395,14 @@ mod tests {
         answers.extend([(200, "7"); 4]);
         let asked = read_two(answers);
         assert!(asked[1..].iter().all(|it| it.starts_with("GET")), "{asked:?}");
+    }
+
+    #[test]
+    fn a_second_opinion_reads_the_status_once_for_all_items() {
+        let stub = Stub::start(vec![(200, "{}"); 3]);
+        let read = |client: &Client, _: &u8| client.each_alone().next().unwrap().get(STATUS);
+        assert!(client_of(&[&stub]).read_each(&[1, 2, 3], read).iter().all(Result::is_ok));
+        assert_eq!(stub.asked().len(), 1);
     }
 
     #[test]
