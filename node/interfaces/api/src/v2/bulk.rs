@@ -127,8 +127,13 @@ async fn run_handler(api: Arc<Api>, read: BulkRead) -> Result<Response, ApiError
     })
 }
 
-/// Whether a query selects only the unspent outputs of an asset.
+/// Whether a query selects only the unspent outputs of an asset, or those of one key.
 fn needs_no_search(uri: &Uri) -> bool {
-    QueryParameters::parse(uri, &["asset_id", "public_key", "spent", "limit"])
-        .is_ok_and(|query| query.has("asset_id") && query.text("spent") == Some("false"))
+    QueryParameters::parse(uri, &["asset_id", "public_key", "spent", "limit", "sort"]).is_ok_and(
+        |query| {
+            query.has("asset_id")
+                && query.text("sort").is_none_or(|sort| sort == "-height")
+                && (query.has("public_key") || query.text("spent") == Some("false"))
+        },
+    )
 }

@@ -15,10 +15,6 @@ use super::{
 };
 use crate::asset::table::Faults;
 
-/// The payments of so many recipients are read, with a request each. Flags apply to a whole file, so a sample shows
-/// that they have changed.
-pub(super) const SAMPLE_MAX: usize = 32;
-
 const REMEDY: &str = "if the row is a further payment, --new ROWS pays it";
 
 /// Adds a fault for each such row.
@@ -43,13 +39,7 @@ pub(super) fn check(
         }
     }
     let rows = review.payments.iter().filter(|payment| due.contains_key(&payment.row));
-    let recipients = by_recipient(rows);
-    let sample = sample(&recipients);
-    let mut found = paid_in_other_form(&sample, request, ledger)?;
-    if !found.is_empty() && sample.len() < recipients.len() {
-        found = paid_in_other_form(&recipients, request, ledger)?;
-    }
-    for (row, how) in found {
+    for (row, how) in paid_in_other_form(&by_recipient(rows), request, ledger)? {
         faults.add(row, format!("you have last paid the recipient this amount {how}; {REMEDY}"));
     }
     Ok(())
@@ -95,15 +85,6 @@ fn by_recipient<'p>(rows: impl Iterator<Item = &'p Payment>) -> Vec<Vec<&'p Paym
     groups
 }
 
-/// Items at even distances. The first and the last are among them, because an interrupted run has paid the start of
-/// its file, and a file grows at one of its ends.
-fn sample<T: Clone>(items: &[T]) -> Vec<T> {
-    if items.len() <= SAMPLE_MAX {
-        return items.to_vec();
-    }
-    (0..SAMPLE_MAX).map(|at| items[at * (items.len() - 1) / (SAMPLE_MAX - 1)].clone()).collect()
-}
-
 /// The rows with a reference whose last equal payment was in a batch, or the reverse, each with how it was paid. Only
 /// the last one counts, so a payer who changes for good is asked once.
 fn paid_in_other_form(
@@ -119,8 +100,8 @@ fn paid_in_other_form(
     let mut found = Vec::new();
     // For each shard, the rows whose last payment is of the other form if this key is used.
     let mut doubtful = vec![Vec::new(); ledger.shards()];
-    for rows in recipients {
-        for (payment, last) in rows.iter().zip(ledger.last_payments(rows)?) {
+    for (rows, last_payments) in recipients.iter().zip(ledger.last_payments(recipients)?) {
+        for (payment, last) in rows.iter().zip(last_payments) {
             let Some(LastPayment { reference, is_tagged }) = last else { continue };
             match reference.as_deref() {
                 Some(text) if !is_tagged => {

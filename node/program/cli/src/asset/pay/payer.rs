@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 
 use super::{
     batch,
-    review::{Asset, Committed, LastPayment, Ledger, Paid, unconfirmed},
+    review::{Asset, Committed, LastPayment, LastPayments, Ledger, Paid, unconfirmed},
     rows::{Payment, Status},
 };
 use crate::{
@@ -144,36 +144,17 @@ impl Ledger for Payer<'_> {
         }))
     }
 
-    fn last_payments(&self, rows: &[&Payment]) -> Result<Vec<Option<LastPayment>>, Failure> {
-        let Payment { asset, recipient, .. } = rows[0];
-        let keys = recipient.keys();
-        let owners = BTreeSet::from_iter(keys.iter().map(ToString::to_string));
-        let payer = self.owners[0].to_string();
-        let tag = hex::encode(Sha256::digest(batch::TAG));
-        let query = Query::new().owner(&keys[0]).asset(&asset.id);
-        let query = query.sort("-height").page_size(RECEIPTS_MAX);
-        let first_page = |query: Query| self.shards[asset.home].outputs(query).next().transpose();
-        let page = match first_page(query.clone()) {
-            // A node without the old blocks lists only unspent outputs.
-            Err(error) if lacks_history(&error) => first_page(query.spent(false)),
-            page => page,
-        };
-        let mut by_amount = HashMap::new();
-        for output in page.map_err(failure)?.into_iter().flat_map(|page| page.items) {
-            let metadata = output.metadata.as_deref().map(json_of).unwrap_or_default();
-            let (term, reference) = (&metadata["$cairn"]["idempotency"], &metadata["reference"]);
-            if output.output.output_index == 0
-                && term["payer"].as_str() == Some(payer.as_str())
-                && BTreeSet::from_iter(output.public_keys) == owners
-                && (reference.as_str().is_some() || !reference["sealed"].is_null())
-            {
-                by_amount.entry(output.amount).or_insert_with(|| LastPayment {
-                    reference: reference.as_str().map(str::to_owned),
-                    is_tagged: term["request"].as_str() == Some(tag.as_str()),
-                });
+    fn last_payments(&self, recipients: &[Vec<&Payment>]) -> Result<Vec<LastPayments>, Failure> {
+        let mut all = vec![Vec::new(); recipients.len()];
+        for (home, shard) in self.shards.iter().enumerate() {
+            let here = (0..recipients.len()).filter(|at| recipients[*at][0].asset.home == home);
+            let here = Vec::from_iter(here);
+            let read = shard.read_each(&here, |client, at| self.last_to(client, &recipients[*at]));
+            for (at, last) in here.into_iter().zip(read) {
+                all[at] = last.map_err(failure)?;
             }
         }
-        Ok(rows.iter().map(|row| by_amount.get(&row.amount.to_string()).cloned()).collect())
+        Ok(all)
     }
 
     fn compare(
@@ -210,6 +191,39 @@ impl Ledger for Payer<'_> {
 }
 
 impl<'a> Payer<'a> {
+    /// Reads what the recipient of some rows has got.
+    fn last_to(&self, client: &Client, rows: &[&Payment]) -> Result<LastPayments, Error> {
+        let Payment { asset, recipient, .. } = rows[0];
+        let keys = recipient.keys();
+        let owners = BTreeSet::from_iter(keys.iter().map(ToString::to_string));
+        let payer = self.owners[0].to_string();
+        let tag = hex::encode(Sha256::digest(batch::TAG));
+        let query = Query::new().owner(&keys[0]).asset(&asset.id);
+        let query = query.sort("-height").page_size(RECEIPTS_MAX);
+        let first_page = |query: Query| client.outputs(query).next().transpose();
+        let page = match first_page(query.clone()) {
+            // A node without the old blocks lists only unspent outputs.
+            Err(error) if lacks_history(&error) => first_page(query.spent(false)),
+            page => page,
+        };
+        let mut by_amount = HashMap::new();
+        for output in page?.into_iter().flat_map(|page| page.items) {
+            let metadata = output.metadata.as_deref().map(json_of).unwrap_or_default();
+            let (term, reference) = (&metadata["$cairn"]["idempotency"], &metadata["reference"]);
+            if output.output.output_index == 0
+                && term["payer"].as_str() == Some(payer.as_str())
+                && BTreeSet::from_iter(output.public_keys) == owners
+                && (reference.as_str().is_some() || !reference["sealed"].is_null())
+            {
+                by_amount.entry(output.amount).or_insert_with(|| LastPayment {
+                    reference: reference.as_str().map(str::to_owned),
+                    is_tagged: term["request"].as_str() == Some(tag.as_str()),
+                });
+            }
+        }
+        Ok(rows.iter().map(|row| by_amount.get(&row.amount.to_string()).cloned()).collect())
+    }
+
     pub(super) fn new(
         ledgers: Ledgers,
         keys: &'a [SigningKey],

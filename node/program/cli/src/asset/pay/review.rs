@@ -45,8 +45,8 @@ pub(super) trait Ledger {
     /// The first output of such a transaction. `None` if its block is pruned. Fails if it has another key.
     fn paid_by(&self, committed: Committed, key: &str) -> Result<Option<Paid>, Failure>;
 
-    /// For each of some rows with one asset and recipient, the last payment of its amount that has a reference.
-    fn last_payments(&self, rows: &[&Payment]) -> Result<Vec<Option<LastPayment>>, Failure>;
+    /// Each element of `recipients` has the rows of one asset and recipient.
+    fn last_payments(&self, recipients: &[Vec<&Payment>]) -> Result<Vec<LastPayments>, Failure>;
 
     /// Compares a payment with the transaction that has used its idempotency key at the home of its asset. Fails if the
     /// ledger contradicts the lookup.
@@ -91,6 +91,9 @@ pub(super) struct LastPayment {
     /// Whether it has [`batch::TAG`]. The batches of earlier releases lack it.
     pub(super) is_tagged: bool,
 }
+
+/// For each row of a recipient, the last payment of its amount that has a reference.
+pub(super) type LastPayments = Vec<Option<LastPayment>>;
 
 /// What the flags say beyond the reading of the file.
 pub(super) struct Request<'a> {

@@ -11,8 +11,7 @@ use clap::Parser;
 
 use super::{
     Arguments,
-    other_flags::SAMPLE_MAX,
-    review::{Asset, Committed, LastPayment, Ledger, Paid, Review, unconfirmed},
+    review::{Asset, Committed, LastPayment, LastPayments, Ledger, Paid, Review, unconfirmed},
     rows::{Payment, Status},
     schedule::Schedule,
 };
@@ -92,8 +91,8 @@ impl Ledger for Memory {
         Ok(Some(self.transactions[usize::from(committed.id.0[0])].paid))
     }
 
-    fn last_payments(&self, rows: &[&Payment]) -> Result<Vec<Option<LastPayment>>, Failure> {
-        self.recipients_read.set(self.recipients_read.get() + 1);
+    fn last_payments(&self, recipients: &[Vec<&Payment>]) -> Result<Vec<LastPayments>, Failure> {
+        self.recipients_read.set(self.recipients_read.get() + recipients.len());
         let last = |row: &&Payment| {
             let wanted = (row.asset.id, row.recipient.fingerprint(), row.amount);
             let earlier = self.transactions.iter().rfind(|Transaction { paid, .. }| {
@@ -106,7 +105,7 @@ impl Ledger for Memory {
                 is_tagged: earlier.is_tagged,
             })
         };
-        Ok(rows.iter().map(last).collect())
+        Ok(recipients.iter().map(|rows| rows.iter().map(last).collect()).collect())
     }
 
     fn compare(
@@ -484,8 +483,8 @@ fn a_change_between_batch_and_references_is_confirmed_once() {
 }
 
 #[test]
-fn a_sample_of_recipients_shows_a_change_and_then_all_are_read() {
-    for (paid, rows) in [(0..3, "rows 2-4:"), (40..45, "rows 42-46:"), (99..100, "row 101:")] {
+fn any_row_shows_a_change_and_only_due_recipients_are_read() {
+    for (paid, rows) in [(0..3, "rows 2-4:"), (40..41, "row 42:"), (99..100, "row 101:")] {
         let mut ledger = Memory::default();
         let (file, flags) = wages(paid, "first", true);
         ledger.pay(&file, &flags).unwrap();
@@ -495,7 +494,7 @@ fn a_sample_of_recipients_shows_a_change_and_then_all_are_read() {
     }
     let mut ledger = Memory::default();
     let (file, flags) = wages(0..100, "first", false);
-    for read in [SAMPLE_MAX, 0] {
+    for read in [100, 0] {
         ledger.pay(&file, &flags).unwrap();
         assert_eq!(ledger.recipients_read.take(), read);
     }
