@@ -435,6 +435,19 @@ groups:
       summary: "{{ $value | humanizePercentage }} of the calls to TiKV by {{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} fail"
       description: "The validator retries them, which slows reads, and keeps blocks longer on its volume. TiKV or the network to it has a problem."
       runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvErrors.md"
+  - alert: CairnTikvNotResumable
+    expr: |-
+      max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_tikv_resumable) == 0
+      and on (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_tikv_cache_bytes > 0 or max_over_time(cairn_tikv_tail_blocks[10m]) > 0)
+      unless on (namespace, cairndb_io_cluster, cairndb_io_validator) cairn_observer == 1
+      unless on (namespace, cairndb_io_cluster, cairndb_io_validator) max by (namespace, cairndb_io_cluster, cairndb_io_validator) (cairn_store_reachable) == 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.cairndb_io_validator }} of {{ $labels.namespace }}/{{ $labels.cairndb_io_cluster }} may not resume from TiKV after the loss of its volume"
+      description: "Its resume key or its resume point is not stored. If all such validators lose their volumes, only a backup restores the ledger."
+      runbook_url: "https://github.com/cairndb/cairn/blob/main/docs/runbooks/CairnTikvNotResumable.md"
 - name: cairn.tikv
   rules:
   - alert: CairnTikvStoreFilling
