@@ -10,7 +10,7 @@ use cairn_api_types::bulk::{BULK_READS_MAX, BulkAnswer, BulkAnswers, BulkRead, B
 
 use super::{Question, Validator, lock};
 use crate::{
-    Client, Error, ErrorCode,
+    Client, Error, ErrorCode, Transient,
     http::{BodyKind, Response},
 };
 
@@ -79,7 +79,7 @@ impl Client {
             let reads = BulkReads { reads: questions.iter().map(read).collect() };
             let body = serde_json::to_vec(&reads).expect("all names are texts");
             let path = format!("/api/v2/reads?min_height={}", self.seen_height());
-            let whole = self.post(&path, BodyKind::Json, &body).map_err(Some)?;
+            let whole = self.post(&path, BodyKind::Json, &body).map_err(for_single_reads)?;
             if !whole.is_success() {
                 // The request has used up its retries. A single read corrects a height that the chain lacks.
                 let is_outage =
@@ -100,6 +100,16 @@ impl Client {
     }
 }
 
+/// The error of a request in bulk, if single reads would get it too. A validator of version 0.4.0 takes the request for a
+/// write, and so denies it to a credential that may only read.
+fn for_single_reads(error: Error) -> Option<Error> {
+    let is_denied = matches!(
+        &error,
+        Error::Transient(Transient::NoAnswer(errors)) if errors.iter().any(|it| !it.cause.is::<ureq::Error>())
+    );
+    (!is_denied).then_some(error)
+}
+
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
         self.batch.get_or_init(|| Err(None));
@@ -116,6 +126,15 @@ mod tests {
 
     use super::*;
     use crate::{bulk::tests::answers, client_of};
+
+    #[test]
+    fn a_reader_that_an_old_validator_denies_in_bulk_is_served_while_another_is_down() {
+        let down = Stub::silent();
+        let old = Stub::start(vec![(403, r#"{"status":403}"#), (200, "{}"), (200, "7")]);
+        let read = |client: &Client, id: &u8| client.find(&format!("/api/v2/records/{id}"));
+        let found = client_of(&[&down, &old]).read_each(&[1], read).remove(0);
+        assert_eq!(found.unwrap().unwrap().body, b"7");
+    }
 
     #[test]
     fn the_threads_that_wait_for_a_request_share_the_next_one() {
