@@ -1,5 +1,6 @@
 """A gateway for several shards, and balances from a validator that prunes."""
 
+import hashlib
 import json
 import signal
 import time
@@ -101,6 +102,16 @@ class Shards(unittest.TestCase):
         if self.ledger.validators[1].child.poll() is not None:
             self.ledger.validators[1].start()
         wait_until_ready(self.ledger.ports[1] + 2)
+
+    def test_an_event_of_the_last_release_is_found_on_any_shard(self) -> None:
+        events = [{"seq": seq} for seq in range(12)]
+        for event in events[:6]:
+            # This is the write that 0.4.0 makes of an event.
+            key = "event " + hashlib.sha256(b"\n%d" % event["seq"]).hexdigest()
+            self.api.post("assets", {"issuer": "shipper", "data": event}, key)
+        for written in (6, 0):
+            answer = self.api.post("events?issuer=shipper&id_fields=seq", events)
+            self.assertEqual((answer["written"], answer["repeated"]), (written, 12 - written))
 
     def test_a_repeated_list_with_an_acceptance_stays_on_the_shard_of_its_record(self) -> None:
         plots = {"name": "plot", "administrator": "office", "records": True, "unique": ["n"], "home": "shard-1"}

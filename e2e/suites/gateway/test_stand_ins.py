@@ -121,7 +121,7 @@ class StandIns(Shipping):
         refusal = self.ship("no-metadata", body, "seq")
         self.assertEqual((*refusal.problem[:2], self.stand_ins("no-metadata")), (503, "CLASS_SCHEMA", []))
         self.assertIn("event 2 has the fault JSON_DUPLICATE_KEY, and its class takes no stand-in", refusal.text)
-        self.declared("no-metadata", version=2)
+        self.declared("no-metadata", version=2, metadata_schema={"type": "object"})
         self.assertEqual(self.counts(self.ship("no-metadata", body, "seq")), [0, 1, 1])
         self.assertEqual(len(self.rows("no-metadata")), 3)
 
