@@ -1,4 +1,4 @@
-"""Concurrent payments of one key against the federation of test.sh. The tests count requests and blocks."""
+"""Concurrent payments against the federation of test.sh. The tests count requests and blocks."""
 
 import asyncio
 import json
@@ -127,6 +127,42 @@ def test_keys_are_looked_up_together_and_a_repetition_sends_nothing(
     assert len(wire.requests) <= 9
     assert [it.id for it in together(wire, invoices, alice)] == [it.id for it in sent]
     assert (wire.lists(), paid(client, coin)) == ([], 30)
+
+
+@pytest.mark.parametrize("count", [20, 60])
+def test_many_payers_share_lists_and_lookups(
+    wire: Wire, client: Client, alice: SigningKey, count: int
+) -> None:
+    payers = [SigningKey.generate() for _ in range(count)]
+    asset = client.create(Create(to={it.public: 10 for it in payers}), alice).asset
+
+    async def pay() -> list[Sent]:
+        async with AsyncClient(URLS, retries=100) as own:
+            await own.current_height()
+            for key in ("cold", "warm"):
+                wire.requests.clear()
+                payment = to_bob(asset, idempotency_key=key)
+                sent = await asyncio.gather(*(own.transfer(payment, it) for it in payers))
+            return sent
+
+    sent = asyncio.run(pay())
+    routes = Counter(it.path.partition("?")[0] for it in wire.requests)
+    assert routes.keys() <= {"links", "lookups", "transactions"}
+    assert routes["lookups"] <= 4
+    # Four writes leave alone, and the others of each lookup together.
+    assert len({it.height for it in sent}) <= len(wire.lists()) <= 5 * routes["lookups"]
+    assert (sum(wire.lists()), paid(client, asset)) == (count, 2 * count)
+
+
+def test_a_client_remembers_20000_idle_payers_and_each_busy_one() -> None:
+    with Client(URLS) as client:
+        payers = client._session.payers
+        with payers.using("busy", chains.Payer) as busy:
+            for key in [*range(20_000), 0, 20_000]:
+                with payers.using(key, chains.Payer):
+                    pass
+            assert payers.get("busy") is busy
+            assert [it for it in range(20_001) if not payers.get(it)] == [1]
 
 
 def test_two_waiting_calls_with_one_key_pay_once(

@@ -2,6 +2,7 @@
 import type { Chained } from './chain.js'
 import { isDrafted } from './drafts.js'
 import type { PublicKey } from './keys.js'
+import { perClient, Recent } from './memory.js'
 import { confirm, holdings } from './outputs.js'
 import type { Payment } from './payment.js'
 import type { Made, Reads } from './reads.js'
@@ -16,6 +17,9 @@ const SPARES_MAX = 32
 /** The longest pause after a conflict. It keeps two processes from reading and choosing in step. */
 const CONFLICT_PAUSE_MS = 50
 const CONCURRENT_READS = 16
+
+/** The names of the outputs that the funds of all payers have read last. */
+const listedOf = perClient(() => new Recent<string, true>(10_000))
 
 export interface Input extends Unspent {
   /** The undecided payment whose change it is. */
@@ -37,10 +41,8 @@ export class Funds {
   #remembered: Input[] = []
   /** What the next payment of the chain can spend, in the order of preference. */
   #available: Input[] = []
-  /** The names of the outputs in the last read. */
-  #listed = new Set<string>()
-  /** The amounts of those. */
-  #listedAmounts: bigint[] = []
+  /** More than `SPARES_MAX` outputs of the last read had at least this amount. */
+  #plentiful = 0n
   /** The names of the inputs that have lost a conflict since the last read. */
   #lost = new Set<string>()
   /** The number of payments until one leaves a spare. */
@@ -66,11 +68,12 @@ export class Funds {
     let own: Unspent[] = []
     const height = Math.max(...payments.map((it) => it.height))
     for await ({ own } of holdings(client, this.asset, this.keys, height)) if (sum(own.filter(isFree)) >= total) break
-    const ordered = this.#lost.size > 0 ? this.#leastContendedFirst(own) : own
+    const listed = listedOf(client.http)
+    const ordered = this.#lost.size > 0 ? this.#leastContendedFirst(own, listed) : own
     this.#available = [...ordered.filter(isFree), ...ordered.filter((it) => !isFree(it))]
     this.#spareIn = this.#lost.size > 0 ? 1 : SPARE_AT
-    this.#listed = new Set(own.map((it) => nameOf(it.output)))
-    this.#listedAmounts = own.map((it) => it.amount)
+    for (const { output } of own) listed.set(nameOf(output), true)
+    this.#plentiful = own.map((it) => it.amount).sort((left, right) => Number(right - left))[SPARES_MAX] ?? 0n
     this.#lost.clear()
     // Otherwise each payment from an output of its own would wait for one request after the other.
     const likely = covering(this.#available, total).slice(0, payments.length)
@@ -99,7 +102,7 @@ export class Funds {
   /** The two halves of the change of the next payment, if that leaves a spare. */
   halves({ amount = 0n }: Payment, [change, further]: Share[]): [Share, Share] | undefined {
     if (this.#spareIn > 1 || !change || further || change.amount / 2n < amount) return undefined
-    if (this.#listedAmounts.filter((it) => it >= amount).length > SPARES_MAX) return undefined
+    if (amount <= this.#plentiful) return undefined
     const half = change.amount / 2n
     return [
       { to: change.to, amount: half },
@@ -136,8 +139,8 @@ export class Funds {
   }
 
   /** An output that has outlasted two reads is probably in no other process's chain. */
-  #leastContendedFirst(outputs: Unspent[]): Unspent[] {
-    const rank = (name: string) => (this.#lost.has(name) ? 2 : this.#listed.has(name) ? 0 : 1) + Math.random()
+  #leastContendedFirst(outputs: Unspent[], listed: ReadonlyMap<string, true>): Unspent[] {
+    const rank = (name: string) => (this.#lost.has(name) ? 2 : listed.has(name) ? 0 : 1) + Math.random()
     const ranked = outputs.map((it) => ({ it, rank: rank(nameOf(it.output)) }))
     return ranked.sort((left, right) => left.rank - right.rank).map(({ it }) => it)
   }

@@ -6,7 +6,7 @@ import { InvalidAnswer, PaymentError, ShardError, Transient } from './errors.js'
 import { type Http, route } from './http.js'
 import { canonical } from './json.js'
 import { type PublicKey, type Signer, SigningKey, signatureBy } from './keys.js'
-import { perClient, Recent } from './memory.js'
+import { PAYERS_MAX, perClient, Recent } from './memory.js'
 import { Reads, transactionIn } from './reads.js'
 import { type Sent, sentOf } from './sending.js'
 import { batchedRead } from './sharing.js'
@@ -45,7 +45,7 @@ export async function hasUsed(client: Reads, payer: PublicKey, text?: string): P
 }
 
 /** By payer: the key with which it conceals idempotency keys. */
-const secretsOf = perClient(() => new Recent<PublicKey, SigningKey>(10_000))
+const secretsOf = perClient(() => new Recent<PublicKey, SigningKey>(PAYERS_MAX))
 
 /** A caller's key, and the text that stands for it in a payment that seals it. Only the payer can compute that. */
 export async function formsOf({ http }: Reads, payer: Signer, text?: string): Promise<string[]> {

@@ -1,15 +1,23 @@
 // What a client remembers between calls.
 import type { Http } from './http.js'
 
+/** The idle accounts whose change is remembered. */
+export const PAYERS_MAX = 20_000
+
 /** A map that forgets its oldest entry when it is full. */
 export class Recent<K, V> extends Map<K, V> {
+  #oldest = this.keys()
+  #writes = 0
+
   constructor(readonly sizeMax: number) {
     super()
   }
 
   override set(key: K, value: V): this {
     this.delete(key)
-    if (this.size >= this.sizeMax) this.delete(this.keys().next().value as K)
+    // A new iterator has to pass all deleted entries, and an old one keeps the map's former tables in memory.
+    if (++this.#writes % this.sizeMax === 0) this.#oldest = this.keys()
+    if (this.size >= this.sizeMax) this.delete(this.#oldest.next().value as K)
     return super.set(key, value)
   }
 }

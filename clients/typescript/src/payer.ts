@@ -10,7 +10,7 @@ import { publicKeys, type Signer } from './keys.js'
 import { Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
 import { derived, hasData } from './protection.js'
-import { Call, type Queue, queueOf } from './queue.js'
+import { Call, type Queue, withQueue } from './queue.js'
 import type { Reads } from './reads.js'
 import { type Sent, Submission, sentOf } from './sending.js'
 import { voucherId, withTerms } from './terms.js'
@@ -54,16 +54,22 @@ export async function checkHome(client: Reads, { asset, spend, idempotencyKey }:
 export async function pay(payment: Payment, signers: [Signer, ...Signer[]]): Promise<Sent> {
   const { client, keys, transfer } = payment
   if (transfer.spend) return payNamed(payment, signers)
-  const queue = queueOf(client.http, transfer.asset, keys)
+  return withQueue(client.http, transfer.asset, keys, (queue) => payInQueue(queue, payment, signers))
+}
+
+function payInQueue(queue: Queue, payment: Payment, signers: Signer[]): Promise<Sent> {
+  const { client, transfer } = payment
   const key = transfer.idempotencyKey
   if (key === undefined) return new Payer(queue, new Call(payment, signers)).pay()
-  const before = queue.recentKeys.get(key)
+  const before = queue.openKeys.get(key)
   // The block would refuse the second of two calls with one key, and all payments behind it.
   const paying = abortable(before ?? Promise.resolve(), client.http.signal).then(() =>
     new Payer(queue, new Call(payment, signers)).pay(),
   )
-  const ended = Promise.allSettled([before, paying]).then(() => {})
-  queue.recentKeys.set(key, ended)
+  const ended: Promise<void> = Promise.allSettled([before, paying]).then(() => {
+    if (queue.openKeys.get(key) === ended) queue.openKeys.delete(key)
+  })
+  queue.openKeys.set(key, ended)
   return paying
 }
 

@@ -5,7 +5,7 @@ import { Funds, type Input, type Spending } from './funds.js'
 import type { Http } from './http.js'
 import { type PublicKey, type Signer, SigningKey } from './keys.js'
 import { LIST_COUNT_MAX, LIST_LENGTH_MAX } from './lists.js'
-import { Recent, untilRecovery } from './memory.js'
+import { PAYERS_MAX, Recent, untilRecovery } from './memory.js'
 import { merge } from './merging.js'
 import type { Payment } from './payment.js'
 import type { Prepared } from './prepared.js'
@@ -15,8 +15,6 @@ import type { Signed } from './signed.js'
 import type { Share } from './transaction.js'
 import { abortable, sleep, within } from './waiting.js'
 
-const IDLE_QUEUES_MAX = 1000
-const RECENT_KEYS_MAX = 1000
 /** With a signer such as a KMS, the first payments of a chain leave after this time. */
 const SIGNING_MS_MAX = 1000
 /** How long a chain waits at most for the callers of the last one to pay again. */
@@ -56,8 +54,8 @@ interface SignedTurn extends Turn, Chained {
 }
 
 export class Queue {
-  /** The last call with each idempotency key that a caller has given. It settles when that call ends. */
-  readonly recentKeys = new Recent<string, Promise<unknown>>(RECENT_KEYS_MAX)
+  /** The last open call with each idempotency key that a caller has given. It settles when that call ends. */
+  readonly openKeys = new Map<string, Promise<unknown>>()
   readonly #funds: Funds
   #waiting: Turn[] = []
   #isRunning = false
@@ -69,10 +67,6 @@ export class Queue {
 
   constructor(asset: string, keys: PublicKey[]) {
     this.#funds = new Funds(asset, keys)
-  }
-
-  get isRunning(): boolean {
-    return this.#isRunning
   }
 
   /** The amount that it can probably pay without a read. */
@@ -227,24 +221,32 @@ export class Queue {
   }
 }
 
-const queuesOf = untilRecovery(() => new Map<string, Queue>())
+const queuesOf = untilRecovery(() => ({
+  used: new Map<string, { queue: Queue; calls: number }>(),
+  idle: new Recent<string, Queue>(PAYERS_MAX),
+}))
 
-/** All wallets of a client with these keys share it. */
-export function queueOf(http: Http, asset: string, keys: PublicKey[]): Queue {
-  const [queues, name] = [queuesOf(http), nameOf(asset, keys)]
-  const queue = queues.get(name) ?? new Queue(asset, keys)
-  queues.delete(name)
-  for (const [oldest, it] of queues) {
-    if (queues.size < IDLE_QUEUES_MAX) break
-    if (!it.isRunning) queues.delete(oldest)
+/** All wallets of a client with these keys share the queue. It is not forgotten while a call uses it. */
+export async function withQueue<T>(http: Http, asset: string, keys: PublicKey[], call: (queue: Queue) => Promise<T>) {
+  const [{ used, idle }, name] = [queuesOf(http), nameOf(asset, keys)]
+  const use = used.get(name) ?? { queue: idle.get(name) ?? new Queue(asset, keys), calls: 0 }
+  idle.delete(name)
+  used.set(name, use)
+  use.calls++
+  try {
+    return await call(use.queue)
+  } finally {
+    if (--use.calls === 0) {
+      used.delete(name)
+      idle.set(name, use.queue)
+    }
   }
-  queues.set(name, queue)
-  return queue
 }
 
 /** The amount that the keys can probably pay without a read. */
 export function rememberedChange(http: Http, asset: string, keys: PublicKey[]): bigint {
-  return queuesOf(http).get(nameOf(asset, keys))?.remembered ?? 0n
+  const [{ used, idle }, name] = [queuesOf(http), nameOf(asset, keys)]
+  return (used.get(name)?.queue ?? idle.get(name))?.remembered ?? 0n
 }
 
 function nameOf(asset: string, keys: PublicKey[]): string {

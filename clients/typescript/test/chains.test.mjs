@@ -63,6 +63,39 @@ test('payments with metadata look their keys up first, in one request', async ()
   assert.deepEqual([all[0].id, requests.sort()], [id, [5, 'idempotency-keys', 'lookups', 'transactions']])
 })
 
+for (const count of [20, 60]) {
+  test(`${count} payers share lists and lookups`, async () => {
+    const [held, keys] = [await account(1n), times(count, () => SigningKey.generate())]
+    const { asset } = await held.wallet.create({ shares: keys.map((it) => ({ to: it.publicKey, amount: 10n })) })
+    const { pay, paid, own, requests } = paying({ key: held.key, asset })
+    const payAll = (idempotencyKey) => Promise.all(keys.map((key) => pay({ idempotencyKey }, new Wallet(own, key))))
+    await payAll('cold')
+    requests.length = 0
+    const sent = await payAll('warm')
+    const [writes, reads] = [requests.filter(Number), requests.filter((it) => !Number(it) && it !== 'links')]
+    assert.deepEqual(new Set(reads), new Set(['lookups']))
+    // Four writes leave alone, and the others of each lookup together.
+    assert.ok(reads.length <= 3 && writes.length <= 5 * reads.length, `${requests}`)
+    assert.ok(blocksOf(sent) <= writes.length)
+    assert.equal(await paid(), BigInt(2 * count))
+  })
+}
+
+test('a client remembers 20,000 idle payers, and each busy one', async () => {
+  const { withQueue } = await import(new URL('queue.js', import.meta.resolve('cairn-client')))
+  const { http } = new Client(urls)
+  const using = (key, call = (queue) => queue) => withQueue(http, 'asset', [key], call)
+  await using('busy', async (busy) => {
+    const queues = []
+    for (let key = 0; key < 20_000; key++) queues.push(await using(key))
+    assert.equal(await using(0), queues[0])
+    await using('further')
+    assert.equal(await using('busy'), busy)
+    assert.equal(await using(2), queues[2])
+    assert.notEqual(await using(1), queues[1])
+  })
+})
+
 test('concurrent creations share lists, and a refusal fails one call', async () => {
   const { wallet, own, requests } = paying(await account(1n))
   await own.chainForTerms()

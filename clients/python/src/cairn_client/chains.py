@@ -73,7 +73,6 @@ class Payer:
         self._is_probing = False
         # The number of payments until the one that leaves a spare.
         self._until_spare: int | None = None
-        self._listed: set[OutputReference] = set()
         self._lost: set[OutputReference] = set()
         self._contended_until = 0.0
         self._expected = 0
@@ -147,9 +146,11 @@ class Payer:
             # An output that two reads list is one that no process is paying from.
             start = random.randrange(len(own))
             own = own[start:] + own[:start]
-            own.sort(key=lambda it: (it.output in self._lost, it.output not in self._listed))
+            own.sort(key=lambda it: (it.output in self._lost, it.output not in wallet.session.listed))
         own.sort(key=lambda it: it.output in wallet.session.taken)
-        self._listed, self._lost = {it.output for it in own[:1000]}, set()
+        self._lost = set()
+        for it in own[:1000]:
+            wallet.session.listed.put(it.output, True)
         has_spares = sum(it.amount >= amounts[0] for it in own) > _SPARES_ENOUGH
         self._until_spare = None if has_spares else 1 if is_contended else _SPARE_AT
         return own

@@ -4,7 +4,7 @@ The first caller in a queue leads a round: it takes the jobs that wait, and work
 leader alone runs in its call. Any other runs in the background, so that cancelling one call ends no other.
 """
 
-from collections import Counter, deque
+from collections import Counter, OrderedDict, deque
 from collections.abc import Callable, Hashable, Iterator
 from concurrent.futures import Future, InvalidStateError
 from contextlib import contextmanager, suppress
@@ -15,8 +15,6 @@ from threading import Lock
 from typing import Any, Generic, TypeVar
 
 from .effects import Detach, Flow, T, Wait
-
-_IDLE_MAX = 1000
 
 
 @dataclass(eq=False, kw_only=True)
@@ -129,38 +127,46 @@ class Queue(Generic[J]):
 
 
 class Registry(Generic[V]):
-    """One value for each key. It drops the oldest values that no call uses."""
+    """One value for each key. Of the values that no call uses, it keeps the last `idle_max`."""
 
-    def __init__(self) -> None:
-        self._values: dict[Hashable, V] = {}
+    def __init__(self, idle_max: int) -> None:
+        self._idle_max = idle_max
+        self._used: dict[Hashable, V] = {}
         self._users: Counter[Hashable] = Counter()
+        self._idle: OrderedDict[Hashable, V] = OrderedDict()
         self._lock = Lock()
 
     def get(self, key: Hashable) -> V | None:
-        return self._values.get(key)
+        with self._lock:
+            return self._used.get(key, self._idle.get(key))
 
     @contextmanager
     def using(self, key: Hashable, make: Callable[[], V]) -> Iterator[V]:
         with self._lock:
-            value = self._values.pop(key) if key in self._values else make()
-            self._values[key] = value
+            if key not in self._used:
+                self._used[key] = self._idle.pop(key) if key in self._idle else make()
+            value = self._used[key]
             self._users[key] += 1
-            if len(self._values) > _IDLE_MAX + len(self._users):
-                del self._values[next(it for it in self._values if it not in self._users)]
         try:
             yield value
         finally:
-            with self._lock:
-                self._users[key] -= 1
-                if not self._users[key]:
-                    del self._users[key]
+            self._release(key)
+
+    def _release(self, key: Hashable) -> None:
+        with self._lock:
+            self._users[key] -= 1
+            if not self._users[key]:
+                del self._users[key]
+                self._idle[key] = self._used.pop(key)
+                if len(self._idle) > self._idle_max:
+                    self._idle.popitem(last=False)
 
 
 class SharedReads:
     """Equal reads that wait together are made once. No call gets the result of a read that began before it."""
 
     def __init__(self) -> None:
-        self._queues = Registry[Queue[Job]]()
+        self._queues = Registry[Queue[Job]](idle_max=0)
 
     def run(self, key: Hashable, read: Callable[[], Flow[T]]) -> Flow[T]:
         with self._queues.using(key, Queue) as queue:

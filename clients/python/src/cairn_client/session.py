@@ -41,6 +41,8 @@ PROVEN = object()
 # The requests with single writes that are in flight at once. A validator takes 64 lists of one client.
 _WRITES_MAX = 32
 _LIST_MAX = 500
+# The idle accounts whose change is remembered.
+_PAYERS_MAX = 20_000
 # How long a draft keeps other payments off its inputs.
 _TAKEN_S = 60
 # How long a proof is preferred to the word of a node that has failed.
@@ -83,7 +85,7 @@ class Session:
         self.height = 0
         self.creations = Recent[str, Parsed](256)
         # By payer: the key with which it conceals idempotency keys.
-        self.secrets: Recent[str, SigningKey] = Recent(10_000)
+        self.secrets: Recent[str, SigningKey] = Recent(_PAYERS_MAX)
         # Until this moment of `time.monotonic`, the ledger is known to have no other shards.
         self.unsharded_until = -math.inf
         # The classes of which this shard is known to have the freezes.
@@ -91,6 +93,8 @@ class Session:
         self.list_max = _LIST_MAX
         # The outputs in prepared payments, and those that were spent past the queues.
         self.taken = Recent[OutputReference, bool](10_000, _TAKEN_S)
+        # The outputs that the queues of all payers have read last.
+        self.listed = Recent[OutputReference, bool](10_000)
         # For a payment with an unknown outcome: the undecided ones whose change it spends.
         self.ancestors = Recent[str, list[bytes]](2 * _LIST_MAX)
         # Once a proof has replaced a second validator: its trust file, and that the rules may rest on proofs.
@@ -118,7 +122,7 @@ class Session:
         self.shared = SharedReads()
         self.writes: Queue[Write] = Queue(_WRITES_MAX)
         self.lookups: Queue[Lookup] = Queue()
-        self.payers: Registry[Payer] = Registry()
+        self.payers: Registry[Payer] = Registry(_PAYERS_MAX)
         self._lock = Lock()
         for it in (
             self.demands,
@@ -126,6 +130,7 @@ class Session:
             self.creations,
             self.secrets,
             self.taken,
+            self.listed,
             self.ancestors,
             self._failed,
             self._block_ms,
@@ -183,7 +188,7 @@ class Session:
         self.creations.clear()
         self._block_ms.clear()
         self.unsharded_until, self.has_freezes = -math.inf, set()
-        self.payers = Registry()
+        self.payers = Registry(_PAYERS_MAX)
 
     def fail_over(self, failed: str) -> str:
         """The next URL. Many threads that see the same failure advance by one."""
