@@ -175,6 +175,8 @@ fn other_columns_or_flags_import_no_row_again(market: &Market) {
         assert_eq!(statuses("--again 2"), ["committed"; 3]);
         assert!(market.list(&import).iter().all(|row| row["resubmitted"] == true));
     }
+    let with_class = "asset import kwh.csv --class meter --amount-column kwh --owner-column to";
+    market.refuses(with_class, "an asset that you have issued has the same values");
     assert_eq!(market.run("query assets --class meter --count")["count"], 4);
 }
 

@@ -23,6 +23,11 @@ const PLAIN_WORDS: &str = "amount amt sum total value net gross due pay payable 
 /// In a title, the word after one of these counts as a unit.
 const BEFORE_UNITS: &str = "in en em currency währung devise moneda valuta";
 
+/// So does the word after one of these and a colon or a verb: `Amounts: cents`, `Amounts are cents`.
+const AMOUNTS: &str =
+    "amount amounts betrag beträge betraege montant montants importe importes bedrag bedragen";
+const VERBS: &str = "are is sind ist sont est son es zijn";
+
 /// A column with the currency, the asset or the unit of each amount.
 pub struct UnitColumn {
     /// How flags name it.
@@ -127,12 +132,18 @@ fn units_in_heading(heading: &str) -> Vec<String> {
 fn units_in_title(title: &str) -> Vec<String> {
     let mut units = Vec::new();
     let mut before = String::new();
+    let lower_title = title.to_lowercase();
+    let mut describes_amounts = false;
     for token in tokens(title) {
         let lower = token.to_lowercase();
         let is_time = month(&lower).is_some() || matches!(token.parse(), Ok(1900..2200_u32));
-        if is_currency(token) || (lists(BEFORE_UNITS, &before) && !is_time) {
+        let is_plain = lists(PLAIN_WORDS, &lower);
+        let may_be_unit = lists(BEFORE_UNITS, &before) || (describes_amounts && !is_plain);
+        if is_currency(token) || (may_be_unit && !is_time) {
             units.push(token.to_owned());
         }
+        describes_amounts = (lists(AMOUNTS, &before) && lists(VERBS, &lower))
+            || (lists(AMOUNTS, &lower) && lower_title.contains(&format!("{lower}:")));
         before = lower;
     }
     units

@@ -21,7 +21,7 @@ const PAGE_ROWS: u64 = 1000;
 const REMEDY: &str = "--again ROWS imports the rows as further assets";
 const SKIPPED: &str = "it resembles this asset, and is not written again";
 
-/// The issuer's assets, in the class of the import if it has one.
+/// The issuer's assets, except those of another class than that of the import. A run may have forgotten `--class`.
 pub(super) struct EarlierAssets(Peekable<Box<dyn Iterator<Item = Answer<Asset>>>>);
 
 /// The erased assets that no row accounts for.
@@ -56,13 +56,15 @@ impl EarlierAssets {
     pub(super) fn list(survey: &Survey<'_>) -> Result<Option<Self>, Failure> {
         let Some(client) = survey.client.map(|client| client.library()) else { return Ok(None) };
         client.current_height().map_err(failure)?;
-        let mut query =
+        let query =
             Query::new().parameter("issuer", survey.issuer.key.public()).page_size(PAGE_ROWS);
-        if let Some(class) = survey.class {
-            query = query.parameter("class", &class.rules.name);
-        }
+        let class = survey.class.map(|class| class.rules.name.clone());
+        let is_of_other_class = move |asset: &Asset| {
+            asset.class.as_ref().zip(class.as_ref()).is_some_and(|(own, name)| own.name != *name)
+        };
+        let assets = client.assets(query.allow_partial()).items();
         let assets: Box<dyn Iterator<Item = Answer<Asset>>> =
-            Box::new(client.assets(query.allow_partial()).items());
+            Box::new(assets.filter(move |asset| !asset.as_ref().is_ok_and(&is_of_other_class)));
         let mut assets = assets.peekable();
         let has_any = assets.peek().is_some();
         Ok(has_any.then_some(Self(assets)))
