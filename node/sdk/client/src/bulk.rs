@@ -276,7 +276,12 @@ impl Snapshot {
         if questions.is_empty() {
             return;
         }
-        let batch = self.client.ask_together(validator, client, &questions);
+        // All items share a failure, so the request has the full timeout, however short that of one opinion is. A frozen
+        // validator is left earlier all the same.
+        let patient = validator.map(|at| self.client.only(at, self.client.0.limits.request_timeout));
+        let asked = patient.as_ref().unwrap_or(client);
+        asked.advance_to(client.seen_height());
+        let batch = self.client.ask_together(validator, asked, &questions);
         let mut answers = lock(&self.answers);
         match batch.get().expect("the batch has ended") {
             Ok(responses) => {
@@ -339,6 +344,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use cairn_testing::stub::Stub;
     use serde_json::json;
 
@@ -413,5 +420,30 @@ mod tests {
         let results = client.read_each(&[1, 2, 3], read);
         assert!(results.iter().all(|it| it.as_ref().is_err_and(Error::is_transient)));
         assert_eq!(stub.asked().len(), 1);
+    }
+
+    /// Asks the validator for its own word on two records, with a timeout that no single read can meet.
+    fn hasty_opinions(stub: &Stub) -> Vec<Result<Option<Response>>> {
+        client_of(&[stub]).read_each(&[1, 2], |client, id: &u8| {
+            client.only(0, Duration::ZERO).find(&format!("/api/v2/records/{id}"))
+        })
+    }
+
+    #[test]
+    fn second_opinions_in_bulk_have_the_full_timeout() {
+        let stub = Stub::start(vec![(200, &answers(1, 200)), (200, &answers(2, 200))]);
+        for opinion in hasty_opinions(&stub) {
+            assert_eq!(opinion.unwrap().unwrap().body, b"7");
+        }
+    }
+
+    #[test]
+    fn all_items_share_the_failure_of_a_second_opinion() {
+        let current = answers(1, 200);
+        let mut answers = vec![(200, current.as_str())];
+        answers.extend([(429, r#"{"status":429}"#); 9]);
+        let stub = Stub::start(answers);
+        assert!(hasty_opinions(&stub).iter().all(|it| it.as_ref().is_err_and(Error::is_transient)));
+        assert_eq!(stub.asked().len(), 2);
     }
 }
