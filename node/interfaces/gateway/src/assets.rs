@@ -67,7 +67,7 @@ impl Call<'_> {
         if let Some((scale, _)) = scales.get(asset, self.client) {
             return Ok(scale);
         }
-        let asked = Asked::now(self.client);
+        let asked = Asked::by(self.ledger.first());
         let scale = block_in_place(|| self.ledger.home(asset)?.decimals(asset))?;
         scales.insert(*asset, scale, asked);
         Ok(scale)
@@ -141,7 +141,7 @@ impl Call<'_> {
         if let Some(id) = self.remembered_id(&text) {
             return Ok(id);
         }
-        let asked = Asked::now(self.client);
+        let asked = Asked::by(self.ledger.first());
         if let AssetName::OnlyOf(class) = name
             && !self.ledger.has_shards()
             && let Some(((id, _), _)) = names.get(&text, self.client)
@@ -169,8 +169,9 @@ impl KnownAssets {
 }
 
 impl Asked {
-    fn now(client: &Client) -> Self {
-        Self { at: Stopwatch::start(), recoveries: client.recoveries_noticed() }
+    /// The client of a list answers from a snapshot, which may be older than other requests.
+    fn by(client: &Client) -> Self {
+        Self { at: client.asked_at(), recoveries: client.recoveries_noticed() }
     }
 }
 

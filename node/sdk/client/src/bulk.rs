@@ -15,6 +15,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::class::Class;
 
 pub(crate) use self::joiner::Joiner;
@@ -65,6 +66,8 @@ struct Miss {
 struct Snapshot {
     /// It has no view.
     client: Client,
+    /// It has every block that was decided before.
+    began: Stopwatch,
     /// [`Client::recoveries_noticed`] at its start. A later recovery makes it void.
     recoveries: u64,
     answers: Mutex<Answers>,
@@ -119,6 +122,12 @@ impl Client {
         self.rehearse(items, &mut read).0
     }
 
+    /// The time at which a read that begins now counts as asked: the start of the snapshot, if this client has one.
+    #[doc(hidden)]
+    pub fn asked_at(&self) -> Stopwatch {
+        self.2.as_ref().map_or_else(Stopwatch::start, |view| view.snapshot.began)
+    }
+
     /// In a rehearsal, asks for reads that will follow, so that they share a request with the next one.
     pub(crate) fn announce<T>(&self, reads: impl FnOnce() -> T) {
         if self.2.as_ref().is_some_and(|view| view.misses.is_some()) {
@@ -162,6 +171,7 @@ impl Client {
         }
         let snapshot = Arc::new(Snapshot {
             client: self.clone(),
+            began: Stopwatch::start(),
             recoveries: self.recoveries_noticed(),
             answers: Mutex::default(),
         });
@@ -445,5 +455,15 @@ mod tests {
         let stub = Stub::start(answers);
         assert!(hasty_opinions(&stub).iter().all(|it| it.as_ref().is_err_and(Error::is_transient)));
         assert_eq!(stub.asked().len(), 2);
+    }
+
+    #[test]
+    fn a_read_from_a_snapshot_is_as_old_as_the_snapshot() {
+        let one = answers(1, 200);
+        let stub = Stub::start(vec![(200, one.as_str()); 2]);
+        let read = |client: &Client, id: &u8| drop(client.find(&format!("/api/v2/records/{id}")));
+        let view = client_of(&[&stub]).read_ahead(&[1], read);
+        let later_request = Stopwatch::start();
+        assert!(later_request.until(&view.asked_at()).is_zero());
     }
 }
