@@ -34,6 +34,11 @@ const LOOKUP_WITHIN: Duration = Duration::from_secs(30);
 const WAIT_MIN: Duration = Duration::from_millis(1);
 const WAIT_MAX: Duration = Duration::from_secs(3600);
 
+/// The buffers of a connection, which TLS doubles. In an outage each of the threads of the queue can have a connection.
+/// The head of a response has to fit the first, and each line of the head of a request the second.
+const INPUT_BUFFER_BYTES: usize = 16 << 10;
+const OUTPUT_BUFFER_BYTES: usize = 32 << 10;
+
 /// Leaves the lookup to [`TcpConnector`].
 #[derive(Debug)]
 struct NoLookup;
@@ -62,6 +67,8 @@ struct Socket {
 /// The agent of a client, which keeps so many unused connections open.
 pub(crate) fn agent(tls: TlsConfig, connect_timeout: Duration, idle_connections: usize) -> Agent {
     let settings = cairn_base::http::settings(tls)
+        .input_buffer_size(INPUT_BUFFER_BYTES)
+        .output_buffer_size(OUTPUT_BUFFER_BYTES)
         .max_idle_connections(idle_connections)
         .max_idle_connections_per_host(idle_connections);
     agent_with(settings, TcpConnector { resolver: DefaultResolver::default(), connect_timeout })
@@ -294,5 +301,16 @@ mod tests {
             server.join().unwrap();
             assert_eq!(addresses.lock().unwrap().len(), unused_addresses);
         }
+    }
+
+    #[test]
+    fn small_buffers_carry_a_long_path_and_large_bodies() {
+        let (path, body) = (format!("/{}", "x".repeat(16 << 10)), "7".repeat(1 << 20));
+        let stub = cairn_testing::stub::Stub::start(vec![(200, &body)]);
+        let client = crate::client_of(&[&stub]);
+        let config = client.0.agent.config();
+        assert!(config.input_buffer_size() + config.output_buffer_size() <= 48 << 10);
+        let answer = client.post(&path, BodyKind::Json, body.as_bytes()).unwrap();
+        assert_eq!(answer.body, body.as_bytes());
     }
 }
