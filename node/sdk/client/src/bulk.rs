@@ -288,7 +288,8 @@ impl Snapshot {
         }
         // All items share a failure, so the request has the full timeout, however short that of one opinion is. A frozen
         // validator is left earlier all the same.
-        let patient = validator.map(|at| self.client.only(at, self.client.0.limits.request_timeout));
+        let patient =
+            validator.map(|at| self.client.only(at, self.client.0.limits.request_timeout));
         let asked = patient.as_ref().unwrap_or(client);
         asked.advance_to(client.seen_height());
         let batch = self.client.ask_together(validator, asked, &questions);

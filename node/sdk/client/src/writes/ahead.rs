@@ -92,16 +92,23 @@ fn read_for(client: &Client, steps: &[&Step], classes: &KnownClasses) -> Option<
 }
 
 impl Step {
-    /// Whether it needs a read that no other step can share.
-    fn has_reads(&self, client: &Client, classes: &KnownClasses) -> bool {
+    /// Whether [`Self::has_reads`] can be true for it. This makes no request.
+    pub(super) fn may_have_reads(&self) -> bool {
         match &self.change {
-            Change::Update(_) | Change::Freeze { .. } => true,
+            Change::Update(_) | Change::Freeze { .. } | Change::Create(_) => true,
             // The key of a refund is not among those that the round has looked up.
             Change::Transfer(transfer) => {
                 transfer.idempotency_key.as_deref().and_then(Reversal::payment_in).is_some()
             }
-            Change::Create(creation) => classes.leave_reads_for(client, creation),
             _ => false,
+        }
+    }
+
+    /// Whether it needs a read that no other step can share.
+    fn has_reads(&self, client: &Client, classes: &KnownClasses) -> bool {
+        match &self.change {
+            Change::Create(creation) => classes.leave_reads_for(client, creation),
+            _ => self.may_have_reads(),
         }
     }
 

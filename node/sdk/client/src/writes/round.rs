@@ -72,6 +72,8 @@ pub(super) struct Round {
 /// How far a round has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
+    /// It waits for the reads in bulk that it shares with some other rounds.
+    Reading,
     Unsigned,
     /// Its chain waits for a list.
     Signed,

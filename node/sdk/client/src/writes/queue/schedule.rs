@@ -6,6 +6,7 @@
 
 use std::{
     collections::{BTreeSet, VecDeque},
+    mem,
     panic::{AssertUnwindSafe, catch_unwind},
     time::Duration,
 };
@@ -41,6 +42,8 @@ const REJOIN_MAX: Duration = Duration::from_millis(20);
 pub(super) struct Schedule {
     calls: Calls,
     pub(super) memories: Memories,
+    /// The rounds that share further reads, for updates, freezes and refunds.
+    reading: Vec<Round>,
     /// The rounds that have own work to do.
     working: VecDeque<Round>,
     /// The rounds that wait for a list, each with the time since when.
@@ -68,6 +71,7 @@ type JobStart = (Duration, u64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Work {
+    ReadAhead,
     Own,
     Send,
     Read,
@@ -101,6 +105,7 @@ impl Schedule {
         }
         let (_, work) = self.next_work().filter(|(due, _)| *due <= now)?;
         let rounds = match work {
+            Work::ReadAhead => mem::take(&mut self.reading),
             Work::Own => Vec::from_iter(self.working.pop_front()),
             Work::Send => self.take_signed(),
             Work::Read => self.begin_rounds(),
@@ -117,6 +122,7 @@ impl Schedule {
         let mut answers = Vec::new();
         for round in job.rounds {
             match round.progress() {
+                Progress::Reading => self.reading.push(round),
                 Progress::Unsigned | Progress::Listed => self.working.push_back(round),
                 Progress::Signed => self.signed.push_back((round, now)),
                 Progress::Ended => answers.extend(self.end(round, now)),
@@ -149,7 +155,8 @@ impl Schedule {
             let rejoined = if self.awaited_calls > 0 { self.awaited_until } else { Duration::ZERO };
             (others_end.max(rejoined.min(since + REJOIN_MAX)), Work::Read)
         });
-        [own, send, read].into_iter().flatten().min()
+        let ahead = self.reading.first().map(|_| (Duration::ZERO, Work::ReadAhead));
+        [ahead, own, send, read].into_iter().flatten().min()
     }
 
     fn begin_rounds(&mut self) -> Vec<Round> {
@@ -206,6 +213,7 @@ impl Job {
     /// A panic ends its rounds, and no others.
     pub(super) fn run(&mut self) {
         let run = || match self.work {
+            Work::ReadAhead => Round::read_ahead_together(&mut self.rounds),
             Work::Own => self.rounds.iter_mut().for_each(Round::advance),
             Work::Send => Round::send_together(&mut self.rounds),
             Work::Read => Round::read_together(&mut self.rounds),
@@ -219,7 +227,10 @@ impl Job {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::writes::{queued::payments_by, round::tests::offline};
+    use crate::writes::{
+        queued::payments_by,
+        round::tests::{offline, refund},
+    };
 
     const START: Duration = Duration::from_secs(1);
 
@@ -261,5 +272,29 @@ mod tests {
         join(&mut schedule, 99, later);
         let read = schedule.take_job(later).expect("another account leaves at once");
         assert_eq!((read.work, read.rounds.len()), (Work::Read, 1));
+    }
+
+    #[test]
+    fn a_plain_payment_does_not_wait_for_the_reads_of_refunds() {
+        let mut schedule = Schedule::default();
+        let client = offline();
+        for payer in [1, 2] {
+            let checked = vec![refund(payer).checked()];
+            let requests = QueuedRequest::all(checked, &client, Box::new(|_, _| {}));
+            let accounts = requests.iter().flat_map(QueuedRequest::accounts).collect();
+            schedule.join(&client, requests, accounts, START);
+        }
+        join(&mut schedule, 3, START);
+        let mut read = schedule.take_job(START).unwrap();
+        Round::set_apart_for_reading(&mut read.rounds);
+        schedule.finish(read, START);
+        let mut ahead = schedule.take_job(START).unwrap();
+        assert_eq!((ahead.work, ahead.rounds.len()), (Work::ReadAhead, 2));
+        assert_eq!(schedule.take_job(START).expect("the payment goes on").work, Work::Own);
+        assert!(schedule.take_job(START).is_none());
+
+        ahead.run();
+        schedule.finish(ahead, START);
+        assert_eq!(schedule.working.len(), 2, "the refunds go on, also after a failed read");
     }
 }

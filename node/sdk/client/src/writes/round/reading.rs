@@ -1,5 +1,6 @@
 //! The one read with which the rounds of all accounts begin: the idempotency keys of their requests, and outputs for
-//! the payers whose remembered ones are too few. The reads of their updates, freezes and refunds follow it in bulk.
+//! the payers whose remembered ones are too few. The reads of their updates, freezes and refunds follow it in bulk,
+//! as work for which the other rounds do not wait.
 //!
 //! It only saves reads. A round reads by itself whatever this has not settled: a used key, joint outputs, a pruned
 //! transaction, and everything at a validator that lacks the route.
@@ -19,12 +20,12 @@ use cairn_ledger::{
     transaction::{self, build::Spend},
 };
 
-use super::Round;
+use super::{Progress, Round};
 use crate::{
     Client, Error, ErrorCode, Fault, OutputReference, Query, Result, Transient, Unspent,
     transfer::wallet::{Makers, is_made_by},
     unspent::sum,
-    writes::{Account, Change, ahead::ReadAhead, queued::QueuedRequest},
+    writes::{Account, Change, Step, ahead::ReadAhead, queued::QueuedRequest},
 };
 
 /// An account whose remembered outputs have run out reads enough for so many further payments.
@@ -96,10 +97,31 @@ impl Round {
             let account = Account::new(wanted.funds.asset_id, &[wanted.funds.public_key]);
             rounds[wanted.round].listings.extend(listing.map(|listing| (account, listing)));
         }
-        if rounds.len() > 1 && rounds.iter().all(|round| round.outage.is_none()) {
-            let writes = rounds.iter().map(|round| round.requests.iter().map(|it| &it.write));
-            let windows = ReadAhead::of_rounds(&client, writes).unwrap_or_default();
-            rounds.iter_mut().zip(windows).for_each(|(round, ahead)| round.ahead = ahead);
+        Self::set_apart_for_reading(rounds);
+    }
+
+    /// Marks the rounds that can share further reads. Those may take seconds, for which plain payments must not wait.
+    pub(in crate::writes) fn set_apart_for_reading(rounds: &mut [Self]) {
+        let may_read = |round: &Self| {
+            round.requests.iter().flat_map(|it| &it.write.steps).any(Step::may_have_reads)
+        };
+        if rounds.iter().all(|round| round.outage.is_none())
+            && rounds.iter().filter(|round| may_read(round)).count() > 1
+        {
+            for round in rounds.iter_mut().filter(|round| may_read(round)) {
+                round.progress = Progress::Reading;
+            }
+        }
+    }
+
+    /// Makes the reads of the rounds that were set apart.
+    pub(in crate::writes) fn read_ahead_together(rounds: &mut [Self]) {
+        let Some(client) = rounds.first().map(|round| round.client.clone()) else { return };
+        let writes = rounds.iter().map(|round| round.requests.iter().map(|it| &it.write));
+        let mut windows = ReadAhead::of_rounds(&client, writes).unwrap_or_default().into_iter();
+        for round in rounds {
+            round.ahead = windows.next().unwrap_or_default();
+            round.progress = Progress::Unsigned;
         }
     }
 

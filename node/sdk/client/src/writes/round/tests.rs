@@ -32,6 +32,14 @@ pub(in crate::writes) fn payment(seed: u8, name: &str) -> WriteRequest {
     payment_of(ASSET, seed, name)
 }
 
+/// A payment by the key of a seed, under the idempotency key of a refund.
+pub(in crate::writes) fn refund(seed: u8) -> WriteRequest {
+    let key = Arc::new(SigningKey::from_seed([seed; 32]));
+    let name = format!("reversal of {ASSET}");
+    let transfer = Transfer::of(ASSET).to(key.public(), 5).idempotency_key(name.as_str());
+    WriteRequest::new(vec![Step::new(Change::Transfer(transfer), key)], None)
+}
+
 fn payment_of(asset: TransactionId, seed: u8, name: &str) -> WriteRequest {
     let key = Arc::new(SigningKey::from_seed([seed; 32]));
     let step = Step::new(Change::Transfer(Transfer::of(asset).to(key.public(), 5)), key);
