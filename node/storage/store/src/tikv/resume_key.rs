@@ -242,10 +242,14 @@ impl Publisher {
     /// The call may be repeated.
     pub fn remove_key(&self, occasion: Occasion) -> Result<(), ResumeKeyError> {
         let content = self.read()?;
-        match self.parse(content.as_deref()) {
-            Ok(Some(_)) if occasion.has_caught_up => self.replace(content.as_deref(), None),
-            Ok(Some(_)) => Err(ResumeKeyError::EarlierVolume(self.place.to_string())),
-            Ok(None) | Err(_) => Ok(()),
+        // A place with other content is an error only if it has the key too.
+        let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
+        if !text.lines().filter_map(ResumeKey::decode).any(|key| self.owns(&key)) {
+            Ok(())
+        } else if occasion.has_caught_up {
+            self.replace(content.as_deref(), None)
+        } else {
+            Err(ResumeKeyError::EarlierVolume(self.place.to_string()))
         }
     }
 

@@ -457,6 +457,15 @@ fn other_content_of_the_place_is_never_overwritten() {
 }
 
 #[test]
+fn a_key_that_stays_beside_other_content_is_not_called_removed() {
+    let world = World::new(0);
+    let content = [b"# a note\n".to_vec(), world.place.content().unwrap()].concat();
+    world.place.0.lock().content = Some(content);
+    let refused = world.publisher.remove_key(ROUTINE);
+    assert!(matches!(refused, Err(ResumeKeyError::Occupied(_))), "{refused:?}");
+}
+
+#[test]
 fn ledgers_and_validators_that_share_a_place_keep_each_others_keys() {
     let mut world = World::new(0);
     let own = String::from_utf8(world.place.content().unwrap()).unwrap();
