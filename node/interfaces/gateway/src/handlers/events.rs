@@ -3,6 +3,7 @@
 //! A success means that the ledger has every event, or a stand-in for it. A fault that an operator can mend fails the
 //! whole request, and `shippers` gives it a status after which it is sent again.
 
+mod faults;
 mod ids;
 mod otlp;
 mod stand_in;
@@ -23,6 +24,7 @@ use cairn_client::{
 use sha2::{Digest, Sha256};
 
 use self::{
+    faults::{Faults, Problem},
     ids::{EventId, id_of},
     otlp::Encoding,
     stand_in::StandIn,
@@ -44,7 +46,7 @@ pub(crate) const TEXT_BYTES_MAX: usize = 4 * TRANSACTION_BYTES_MAX;
 /// Events are committed in parts of about so many bytes, and of at most [`WRITES_MAX`].
 pub(crate) const PART_BYTES_MAX: usize = 512 * 1024;
 
-/// So many faults of a request get a stand-in each. One more covers the rest.
+/// So many faults of a request get their own stand-ins. One more covers the rest.
 pub(crate) const FAULTS_MAX: usize = 100;
 
 /// A text whose events cannot be told apart gets a stand-in for each piece of this size. Even a sealed stand-in quotes
@@ -69,8 +71,8 @@ enum Known {
     Legible(String),
     /// It is one event.
     Nothing,
-    /// It may have about so many events.
-    Estimate(usize),
+    /// It is a piece of a broken text, and may have about so many events.
+    Piece { events: usize, is_first: bool },
 }
 
 /// An event that is read, and not committed.
@@ -91,8 +93,7 @@ struct Delivery<'a, 'call> {
     repeated: usize,
     /// The written events that lack one of the `id_fields`.
     without_id: usize,
-    failed: usize,
-    stand_ins: Vec<StandIn>,
+    faults: Faults,
 }
 
 pub(crate) fn write(call: &Call<'_>) -> Answer {
@@ -161,9 +162,9 @@ impl<'a> Entry<'a> {
 
     /// The entries for bytes with an unknown number of events.
     fn pieces(bytes: &'a [u8], fault: Rejection) -> Entries<'a> {
-        Box::new(bytes.chunks(PIECE_BYTES_MAX).map(move |piece| {
+        Box::new(bytes.chunks(PIECE_BYTES_MAX).enumerate().map(move |(at, piece)| {
             let events = stream::possible_events(piece).max(1);
-            Self::faulty(piece, fault.clone(), Known::Estimate(events))
+            Self::faulty(piece, fault.clone(), Known::Piece { events, is_first: at == 0 })
         }))
     }
 }
@@ -180,8 +181,7 @@ impl<'a, 'call> Delivery<'a, 'call> {
             written: 0,
             repeated: 0,
             without_id: 0,
-            failed: 0,
-            stand_ins: Vec::new(),
+            faults: Faults::default(),
         })
     }
 
@@ -197,11 +197,14 @@ impl<'a, 'call> Delivery<'a, 'call> {
             part.push(Pending { number, text, known, event });
             if part.len() == WRITES_MAX || bytes >= PART_BYTES_MAX {
                 self.commit(mem::take(&mut part))?;
+                let stand_ins = self.faults.take_if_many();
+                self.commit_stand_ins(&stand_ins)?;
                 bytes = 0;
             }
         }
         self.commit(part)?;
-        self.commit_stand_ins()?;
+        let stand_ins = self.faults.take_all();
+        self.commit_stand_ins(&stand_ins)?;
         self.log();
         Ok(self.answer())
     }
@@ -264,28 +267,14 @@ impl<'a, 'call> Delivery<'a, 'call> {
         if fault.0.field.as_deref().is_some_and(|field| field.starts_with("metadata")) {
             return Err(fault);
         }
-        self.failed += 1;
-        let fields: &[u8] = match known {
-            Known::Fields => text,
-            Known::Legible(fields) => fields.as_bytes(),
-            Known::Nothing | Known::Estimate(_) => &[],
-        };
-        match self.stand_ins.len() {
-            ..FAULTS_MAX => self.stand_ins.push(StandIn::of(number, text, fields, &fault)),
-            FAULTS_MAX => self.stand_ins.push(StandIn::of_rest(number, text, &fault)),
-            _ => self.stand_ins[FAULTS_MAX].add(text),
-        }
-        if let (Known::Estimate(events), Some(stand_in)) = (known, self.stand_ins.last_mut()) {
-            stand_in.estimate(*events);
-            self.failed += events - 1;
-        }
+        self.faults.note(number, text, known, &fault);
         Ok(())
     }
 
     /// With `id_fields`, a stand-in has a key. For an event without a legible id, that holds only within this body,
     /// because equal lines elsewhere may be other events. The ledger has hashes of these keys, so they never change.
-    fn commit_stand_ins(&self) -> Result<(), Rejection> {
-        if self.stand_ins.is_empty() {
+    fn commit_stand_ins(&self, stand_ins: &[StandIn]) -> Result<(), Rejection> {
+        if stand_ins.is_empty() {
             return Ok(());
         }
         let class = self.writer.class;
@@ -300,16 +289,15 @@ impl<'a, 'call> Delivery<'a, 'call> {
             NamedRequest::new(format!("stand-in {hash}"), "stand-in")
         };
         let has_ids = !self.id_fields.is_empty();
-        let keyed =
-            self.stand_ins.iter().map(|stand_in| (stand_in, has_ids.then(|| key(stand_in))));
+        let keyed = stand_ins.iter().map(|stand_in| (stand_in, has_ids.then(|| key(stand_in))));
         self.writer.commit_stand_ins(&Vec::from_iter(keyed))
     }
 
     /// Few shippers read an answer. A detail can quote the event, so it stays out of the log.
     fn log(&self) {
         let (request_id, warnings) = (self.call.request_id, &self.call.service.warnings);
-        if let Some(first) = self.stand_ins.first().filter(|_| warnings.is_due("stand-ins")) {
-            let (event, code, events) = (first.number, first.code.as_str(), self.failed);
+        if let Some(first) = self.faults.problems.first().filter(|_| warnings.is_due("stand-ins")) {
+            let (event, code, events) = (first.number, first.code.as_str(), self.faults.events);
             tracing::warn!(target: LOG_TARGET, request_id, event, code, events, "events have stand-ins, because they cannot be stored as they are");
         }
         if self.without_id > 0 && warnings.is_due("no id") {
@@ -319,7 +307,7 @@ impl<'a, 'call> Delivery<'a, 'call> {
     }
 
     fn answer(&self) -> Reply {
-        let problem = |it: &StandIn| {
+        let problem = |it: &Problem| {
             Object::default()
                 .json("number", &it.number)
                 .text("code", &it.code)
@@ -329,9 +317,9 @@ impl<'a, 'call> Delivery<'a, 'call> {
             Object::default()
                 .json("written", &self.written)
                 .json("repeated", &self.repeated)
-                .json("failed", &self.failed)
+                .json("failed", &self.faults.events)
                 .json("without_id", &self.without_id)
-                .list("problems", self.stand_ins.iter().take(FAULTS_MAX).map(problem).collect()),
+                .list("problems", self.faults.problems.iter().map(problem).collect()),
         )
     }
 }
@@ -363,7 +351,7 @@ mod tests {
 
     fn estimates(body: &str, list: Option<&str>) -> Vec<Option<usize>> {
         let estimate = |entry: Entry<'_>| match entry.known {
-            Known::Estimate(events) => Some(events),
+            Known::Piece { events, .. } => Some(events),
             _ => None,
         };
         json_entries(body.as_bytes(), list).map(estimate).collect()
@@ -394,5 +382,20 @@ mod tests {
         let body = br#"{"items":[{"a":1},2]}{"items":[]}{"b":1}"#;
         let texts = Vec::from_iter(json_entries(body, Some("items")).map(|entry| entry.text));
         assert_eq!(texts.join(&b' '), br#"{"a":1} 2 {"b":1}"#);
+    }
+
+    #[test]
+    fn the_later_lines_of_a_broken_array_are_one_fault_with_all_their_text() {
+        let lines = "{\"n\":1},\n".repeat(2000);
+        let body = format!("[\n{{\"a\":1}},\n{{\"b\":[\n{lines}{{\"c\":1}}\n]\n{{\"d\":1}}");
+        let entries = Vec::from_iter(json_entries(body.as_bytes(), None));
+        let [first, broken, pieces @ .., last, after] = &entries[..] else { panic!("too few") };
+        let texts = [first, broken, last, after].map(|it| String::from_utf8_lossy(&it.text));
+        assert_eq!(texts, [r#"{"a":1}"#, r#"{"b":["#, "{\"c\":1}\n]", r#"{"d":1}"#]);
+        let quoted = Vec::from_iter(pieces.iter().flat_map(|it| it.text.iter().copied()));
+        assert_eq!(quoted, lines.trim_end().as_bytes());
+        let later =
+            pieces.iter().map(|it| matches!(it.known, Known::Piece { is_first: false, .. }));
+        assert_eq!(Vec::from_iter(later), [false, true, true]);
     }
 }

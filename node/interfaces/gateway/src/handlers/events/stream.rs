@@ -111,8 +111,14 @@ impl<'a> Iterator for Values<'a> {
         if let Some(end) = self.value_end() {
             self.at = end;
         } else {
-            self.limit = self.paragraph_end();
-            self.at = self.limit;
+            self.at = self.paragraph_end();
+            // These may be events, or parts of a broken one. As one text they are one fault, so all are quoted.
+            if is_element(&self.body[start..self.at]) {
+                while is_element(&self.body[self.at..self.paragraph_end()]) {
+                    self.at = self.paragraph_end();
+                }
+            }
+            self.limit = self.at;
             self.is_in_array = false;
         }
         Some(self.body[start..self.at].trim_ascii_end())
@@ -224,6 +230,11 @@ pub(super) fn list_at<'a>(envelope: &'a [u8], path: &str) -> Option<&'a [u8]> {
 fn parts(text: &[u8], opening: u8) -> Option<Parts<'_>> {
     let [first, inner @ .., _] = text else { return None };
     (*first == opening && Span::of(text)?.bytes == text.len()).then_some(Parts(inner))
+}
+
+/// Whether a paragraph is an object and a comma, as in an array.
+fn is_element(text: &[u8]) -> bool {
+    begins_event(text) && text.trim_ascii_end().strip_suffix(b",").is_some_and(is_one_value)
 }
 
 fn begins_event(text: &[u8]) -> bool {
