@@ -27,6 +27,8 @@ pub struct Payout {
     pub units: Vec<UnitColumn>,
     /// The columns that may have been the references, each with its name and its filled cells.
     pub identifiers: Vec<(String, Vec<(u64, String)>)>,
+    /// For each row, the numbers in its other columns, which may have been the amount. They have a point for decimals.
+    pub numbers: BTreeMap<u64, Vec<String>>,
     /// How many rows `--only` leaves out.
     pub unchosen: usize,
     /// The rows of a batch that any flag leaves out.
@@ -68,6 +70,7 @@ pub(super) fn survey(
         fields.filter_map(|(name, path)| Some((find(name)?, path))).collect();
     let mut units = Vec::new();
     let mut identifiers = Vec::new();
+    let mut numbers = BTreeMap::<u64, Vec<String>>::new();
     let mut unused = Vec::new();
     for at in (0..table.names.len()).filter(|at| !used.contains(at) || asset == Some(*at)) {
         let name = name_for_flags(table, at);
@@ -90,6 +93,12 @@ pub(super) fn survey(
             let cells = values.iter().map(|(row, value)| (*row, value.as_str()));
             unused.push((name.clone(), listed(cells)));
         }
+        for row in &table.grid.rows {
+            let text = without_currency(row.cell(at));
+            for number in Decimal::ALL.into_iter().filter_map(|mark| rare_number(&text, mark)) {
+                numbers.entry(row.number).or_default().push(number);
+            }
+        }
         let distinct = BTreeSet::from_iter(filled.iter().map(|(_, value)| value)).len();
         if 2 * distinct > filled.len() {
             identifiers.push((name, filled));
@@ -111,7 +120,7 @@ pub(super) fn survey(
         payout.left_out = left_out.iter().map(describe).collect();
         payout.money = table.grid.rows.iter().map(|row| (row.number, money(row))).collect();
     }
-    Ok(Payout { units, identifiers, ..payout })
+    Ok(Payout { units, identifiers, numbers, ..payout })
 }
 
 /// One message for each column that no flag names, with its values. The last ends with the flags that ignore them all.
@@ -132,10 +141,13 @@ fn unused_doubts(unused: &[(String, String)]) -> Vec<String> {
     doubts
 }
 
+fn without_currency(cell: &Cell) -> String {
+    currencies::split(cell).map_or_else(|| cell.shown().to_owned(), |(_, text)| text)
+}
+
 /// One text for `100 €` and `100.00 EUR`.
 fn money(row: &Row, amount: usize, units: &[usize], decimal: Option<Decimal>) -> String {
-    let cell = row.cell(amount);
-    let text = currencies::split(cell).map_or_else(|| cell.shown().to_owned(), |(_, text)| text);
+    let text = without_currency(row.cell(amount));
     let mut marks = decimal.into_iter().chain(Decimal::ALL);
     let number = marks.find_map(|mark| rare_number(&text, mark)?.parse::<f64>().ok());
     let units = units.iter().map(|at| UnitColumn::asset_name(row.cell(*at).shown()).to_lowercase());

@@ -73,6 +73,15 @@ pub fn rewritten_keys(key: &str, year: i16) -> BTreeSet<String> {
     keys
 }
 
+/// The key that the other order of day and month gives to a date: `2026-03-04` for `2026-04-03`.
+pub fn transposed_key(key: &str) -> Option<String> {
+    const FORM: &str = "0000-00-00";
+    let (date, time) = key.split_at_checked(FORM.len())?;
+    let (year, rest) = date.split_once('-').filter(|_| are_of_one_series(date, FORM))?;
+    let (month, day) = rest.split_once('-')?;
+    (day != month && day <= "12").then(|| format!("{year}-{day}-{month}{time}"))
+}
+
 /// Whether two keys differ only in their digits, as two references of one series do.
 pub fn are_of_one_series(one: &str, other: &str) -> bool {
     let is_alike =

@@ -136,14 +136,13 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     // A dry run without a key checks the rows with any key.
     let key = key.unwrap_or_else(|| SigningKey::from_seed([1; 32]));
     let rules = class.as_ref().map(|it| it.register.clone()).unwrap_or_default();
-    let is_of_records = rules.records;
     let has_authority = rules.authority.is_some();
     let mut issuer = Issuer::new(key, rules, arguments)?;
     protect(&mut issuer, (&plan, arguments), class.as_ref(), client)?;
     let terms = terms_of(class.as_ref(), client)?;
     let survey = Survey { issuer: &issuer, class: class.as_ref(), terms: &terms, client };
     let rows = checked_rows(&plan, &survey, arguments, context)?;
-    check_unchanged(&rows, is_of_records, arguments, context)?;
+    check_unchanged(&rows, class.as_ref(), arguments, context)?;
     if let Some(client) = client.filter(|_| has_authority) {
         note_stopped(&rows, client);
     }
@@ -265,7 +264,7 @@ fn note_stopped(rows: &[Surveyed<'_>], client: &Client) {
 /// Prints the rows that differ from their assets and fails, unless they are to be skipped.
 fn check_unchanged(
     rows: &[Surveyed<'_>],
-    is_of_records: bool,
+    class: Option<&TargetClass>,
     arguments: &Arguments,
     context: &Context,
 ) -> Result<(), Failure> {
@@ -276,15 +275,13 @@ fn check_unchanged(
     if numbers.is_empty() {
         return Ok(());
     }
-    let same = if arguments.class.is_some() { "unique value" } else { "data" };
-    let what =
-        format!("{}: the ledger has a different asset with the same {same}", named_rows(&numbers));
+    let what = changed_rows(&numbers, class.is_some_and(|it| !it.rules.unique.is_empty()));
     if arguments.skip_changed {
         note!("{what}, which stays as it is");
         return Ok(());
     }
     Rows::new(context.output, &HEAD).print(lines)?;
-    let correction = if is_of_records {
+    let correction = if class.is_some_and(|it| it.register.records) {
         "An import changes no record: `cairn record update` does"
     } else {
         "The data of an asset never changes: `cairn attest asset` adds a correction"
@@ -294,6 +291,12 @@ fn check_unchanged(
          and `cairn asset transfer` changes the owner. --skip-changed imports the new rows.",
         arguments.file.display()
     )))
+}
+
+/// Says what the rows share with the assets from which they differ.
+fn changed_rows(numbers: &[u64], has_unique_field: bool) -> String {
+    let same = if has_unique_field { "unique value" } else { "data" };
+    format!("{}: the ledger has a different asset with the same {same}", named_rows(numbers))
 }
 
 fn send(
@@ -432,4 +435,15 @@ fn line(row: u64, report: &Json) -> Row {
     json.set("row", Json::Number(row.to_string()));
     let cells = vec![row.to_string(), text(&report["id"]), status, cell(&report["height"]), reason];
     Row::line(cells, &json)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::changed_rows;
+
+    #[test]
+    fn only_a_class_with_a_unique_field_has_unique_values() {
+        assert!(changed_rows(&[2], false).ends_with("the same data"));
+        assert!(changed_rows(&[2], true).ends_with("the same unique value"));
+    }
 }

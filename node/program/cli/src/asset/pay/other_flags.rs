@@ -40,7 +40,7 @@ pub(super) fn check(
     }
     let rows = review.payments.iter().filter(|payment| due.contains_key(&payment.row));
     for (row, how) in paid_in_other_form(&by_recipient(rows), request, ledger)? {
-        faults.add(row, format!("you have last paid the recipient this amount {how}; {REMEDY}"));
+        faults.add(row, format!("you have last paid the recipient {how}; {REMEDY}"));
     }
     Ok(())
 }
@@ -64,7 +64,9 @@ fn paid_by_column(
             // Beside a reference of its own, a small number may be a paid one by chance.
             let is_alike = ledger.paid_by(committed, key)?.is_none_or(|paid| {
                 paid.recipient == payment.recipient.fingerprint()
-                    && (request.is_batch || paid.amount == payment.amount)
+                    && (request.is_batch
+                        || paid.amount == payment.amount
+                        || payment.other_amounts.contains(&paid.amount))
             });
             paid_rows.extend(is_alike.then_some(payment.row));
         }
@@ -85,8 +87,8 @@ fn by_recipient<'p>(rows: impl Iterator<Item = &'p Payment>) -> Vec<Vec<&'p Paym
     groups
 }
 
-/// The rows with a reference whose last equal payment was in a batch, or the reverse, each with how it was paid. Only
-/// the last one counts, so a payer who changes for good is asked once.
+/// The rows with a reference whose last equal payment was in a batch, or the reverse, each with what was paid and how.
+/// Only the last one counts, so a payer who changes for good is asked once.
 fn paid_in_other_form(
     recipients: &[Vec<&Payment>],
     request: &Request<'_>,
@@ -97,21 +99,30 @@ fn paid_in_other_form(
         (false, Some(name)) => format!("with --batch {}", quoted(name)),
         (false, None) => "with --batch and a sealed name".to_owned(),
     };
+    let is_of_other_form = |last: &LastPayment| last.is_tagged != request.is_batch;
     let mut found = Vec::new();
     // For each shard, the rows whose last payment is of the other form if this key is used.
     let mut doubtful = vec![Vec::new(); ledger.shards()];
     for (rows, last_payments) in recipients.iter().zip(ledger.last_payments(recipients)?) {
-        for (payment, last) in rows.iter().zip(last_payments) {
-            let Some(LastPayment { reference, is_tagged }) = last else { continue };
+        for (payment, [own, other]) in rows.iter().zip(last_payments) {
+            let changed = own.iter().chain(&other).find(|last| is_of_other_form(last));
+            let Some(last) = changed.or(own.as_ref()) else { continue };
+            let LastPayment { amount, reference, is_tagged } = last.clone();
+            let what = if amount == payment.amount {
+                "this amount"
+            } else {
+                "the amount of another column"
+            };
+            let said = |text: Option<&str>| (payment.row, format!("{what} {}", how(text)));
             match reference.as_deref() {
                 Some(text) if !is_tagged => {
                     let key = match request.is_batch {
                         true => references::key(text),
                         false => batch::first_key(text, &payment.recipient),
                     };
-                    doubtful[payment.asset.home].push((key, (payment.row, how(Some(text)))));
+                    doubtful[payment.asset.home].push((key, said(Some(text))));
                 }
-                text if is_tagged != request.is_batch => found.push((payment.row, how(text))),
+                text if is_tagged != request.is_batch => found.push(said(text)),
                 _ => {}
             }
         }

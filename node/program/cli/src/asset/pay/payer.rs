@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 
 use super::{
     batch,
-    review::{Asset, Committed, LastPayment, LastPayments, Ledger, Paid, unconfirmed},
+    review::{Asset, Committed, LastPayment, LastPayments, Ledger, Paid, last_among, unconfirmed},
     rows::{Payment, Status},
 };
 use crate::{
@@ -206,7 +206,7 @@ impl<'a> Payer<'a> {
             Err(error) if lacks_history(&error) => first_page(query.spent(false)),
             page => page,
         };
-        let mut by_amount = HashMap::new();
+        let mut newest_first = Vec::new();
         for output in page?.into_iter().flat_map(|page| page.items) {
             let metadata = output.metadata.as_deref().map(json_of).unwrap_or_default();
             let (term, reference) = (&metadata["$cairn"]["idempotency"], &metadata["reference"]);
@@ -214,14 +214,16 @@ impl<'a> Payer<'a> {
                 && term["payer"].as_str() == Some(payer.as_str())
                 && BTreeSet::from_iter(output.public_keys) == owners
                 && (reference.as_str().is_some() || !reference["sealed"].is_null())
+                && let Ok(amount) = output.amount.parse()
             {
-                by_amount.entry(output.amount).or_insert_with(|| LastPayment {
+                newest_first.push(LastPayment {
+                    amount,
                     reference: reference.as_str().map(str::to_owned),
                     is_tagged: term["request"].as_str() == Some(tag.as_str()),
                 });
             }
         }
-        Ok(rows.iter().map(|row| by_amount.get(&row.amount.to_string()).cloned()).collect())
+        Ok(last_among(&newest_first, rows))
     }
 
     pub(super) fn new(

@@ -6,7 +6,7 @@ use cairn_base::exit::Failure;
 use cairn_client::Difference;
 use cairn_tables::references::{
     are_of_one_series, folded_key, has_lost_characters, has_lost_digits, other_keys, recoded_keys,
-    rewritten_keys, typographic_keys,
+    rewritten_keys, transposed_key, typographic_keys,
 };
 
 use super::{
@@ -28,8 +28,18 @@ const REMEDY: &str = "if it is another payment, --new ROWS pays it";
 struct Spelling<'p> {
     payment: &'p Payment,
     key: String,
-    /// Whether it is the same reference, whoever was paid. A date or a number can be two references by chance.
-    is_same: bool,
+    likeness: Likeness,
+}
+
+/// How near a spelling is to the reference. The further it is, the more of its payment must be that of the row.
+#[derive(Clone, Copy)]
+enum Likeness {
+    /// It is the same reference, whoever was paid.
+    Same,
+    /// A date or a number can be two references by chance.
+    Rewritten,
+    /// It is another day, unless `--date` has changed.
+    Transposed,
 }
 
 pub(super) fn mark_paid(
@@ -134,9 +144,17 @@ fn check_spellings(
         let typed = typed_keys(payment).into_iter();
         for (key, is_same) in same.chain(rewritten.map(|key| (key, false))).chain(typed) {
             match by_key.get(key.as_str()) {
-                None => spellings.push(Spelling { payment, key, is_same }),
+                None => {
+                    let likeness = if is_same { Likeness::Same } else { Likeness::Rewritten };
+                    spellings.push(Spelling { payment, key, likeness });
+                }
                 Some(other) => found.extend(twin(payment, other)),
             }
+        }
+        if request.orders_dates
+            && let Some(key) = transposed_key(&folded).filter(|key| !by_key.contains_key(key))
+        {
+            spellings.push(Spelling { payment, key, likeness: Likeness::Transposed });
         }
         if spellings.len() >= SPELLINGS_MAX {
             found.extend(paid_spellings(&std::mem::take(&mut spellings), ledger)?);
@@ -149,8 +167,8 @@ fn check_spellings(
     Ok(())
 }
 
-/// The usual spellings of a row's key in `--idempotency-key`, which is taken literally, each with
-/// [`Spelling::is_same`]. The ledger has only their hashes, so no lookup can cover all.
+/// The usual spellings of a row's key in `--idempotency-key`, which is taken literally, each with whether it is
+/// [`Likeness::Same`]. The ledger has only their hashes, so no lookup can cover all.
 fn typed_keys(payment: &Payment) -> BTreeMap<String, bool> {
     let key = &payment.key;
     let lower = key.to_lowercase();
@@ -197,15 +215,21 @@ fn paid_spellings(
         found.extend(spellings.iter().zip(ledger.find(shard, &keys)?));
     }
     ledger.read_ahead(&Vec::from_iter(found.iter().filter_map(|(_, committed)| *committed)));
-    for (Spelling { payment, key, is_same }, committed) in found {
+    for (Spelling { payment, key, likeness }, committed) in found {
         let Some(committed) = committed.filter(|_| !faults.contains_key(&payment.row)) else {
             continue;
         };
-        let is_alike = *is_same
-            || ledger.paid_by(committed, key)?.is_none_or(|paid| {
-                paid.recipient == payment.recipient.fingerprint()
+        let recipient = payment.recipient.fingerprint();
+        let is_alike = match likeness {
+            Likeness::Same => true,
+            Likeness::Rewritten => ledger.paid_by(committed, key)?.is_none_or(|paid| {
+                paid.recipient == recipient
                     || (paid.amount == payment.amount && !are_of_one_series(key, &payment.key))
-            });
+            }),
+            Likeness::Transposed => ledger
+                .paid_by(committed, key)?
+                .is_none_or(|paid| paid.recipient == recipient && paid.amount == payment.amount),
+        };
         if is_alike {
             let why = format!(
                 "the reference {:?} may be a changed form of {key:?}, which was paid by transaction {}",

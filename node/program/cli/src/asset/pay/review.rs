@@ -86,14 +86,15 @@ pub(super) struct Paid {
 /// What an earlier payment shows of its flags.
 #[derive(Clone)]
 pub(super) struct LastPayment {
+    pub(super) amount: u64,
     /// Its reference, or the name of its batch. `None` if that is sealed.
     pub(super) reference: Option<String>,
     /// Whether it has [`batch::TAG`]. The batches of earlier releases lack it.
     pub(super) is_tagged: bool,
 }
 
-/// For each row of a recipient, the last payment of its amount that has a reference.
-pub(super) type LastPayments = Vec<Option<LastPayment>>;
+/// For each row of a recipient, the last payment of its amount, and the last of one of its other amounts.
+pub(super) type LastPayments = Vec<[Option<LastPayment>; 2]>;
 
 /// What the flags say beyond the reading of the file.
 pub(super) struct Request<'a> {
@@ -103,6 +104,8 @@ pub(super) struct Request<'a> {
     pub(super) is_batch: bool,
     /// Whether `--only` may have left out the rows of other assets.
     pub(super) chooses_rows: bool,
+    /// Whether `--date` says how dates are read. An earlier run may have had another order.
+    pub(super) orders_dates: bool,
     /// The rows that are due although they resemble paid ones.
     pub(super) new: &'a [RowRange],
     /// The present year.
@@ -120,6 +123,19 @@ pub(super) fn unconfirmed(id: TransactionId) -> Failure {
         "a validator names transaction {id} as an earlier payment, which further answers contradict; \
          nothing was paid: try again, or with another --url"
     ))
+}
+
+/// Chooses among the payments with references that the recipient of the rows has got. Other amounts count only since
+/// the last change between batch and references, because no later payment would ever replace them.
+pub(super) fn last_among(newest_first: &[LastPayment], rows: &[&Payment]) -> LastPayments {
+    let mut forms = newest_first.chunk_by(|one, other| one.is_tagged == other.is_tagged);
+    let since_change = forms.next().unwrap_or_default();
+    let of_row = |row: &&Payment| {
+        let own = newest_first.iter().find(|it| it.amount == row.amount);
+        let other = since_change.iter().find(|it| row.other_amounts.contains(&it.amount));
+        [own.cloned(), other.cloned()]
+    };
+    rows.iter().map(of_row).collect()
 }
 
 impl Asset {
@@ -146,7 +162,7 @@ impl Review {
         let assets = review.open_assets(plan, request, ledger)?;
         review.check_units(plan, &assets, request)?;
         for (row, asset) in plan.assets.iter().zip(assets) {
-            match asset.and_then(|asset| Payment::of(row, asset)) {
+            match asset.and_then(|asset| Payment::of(row, asset, &plan.payout)) {
                 Ok(payment) => review.payments.push(payment),
                 Err(why) => faults.add(row.row, why),
             }

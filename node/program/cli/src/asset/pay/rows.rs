@@ -4,7 +4,7 @@ use std::{collections::HashMap, rc::Rc};
 
 use cairn_base::exit::Failure;
 use cairn_client::{Condition, Difference, Height, TransactionId, ledger::signature::is_sound};
-use cairn_tables::references;
+use cairn_tables::{Payout, references};
 use serde_json::{Value, json};
 
 use super::review::{Asset, Committed, Review};
@@ -45,6 +45,8 @@ pub(super) struct Payment {
     pub(super) recipient_keys: Vec<TypedKey>,
     pub(super) asset: Rc<Asset>,
     pub(super) amount: u64,
+    /// What another `--amount-column` would pay.
+    pub(super) other_amounts: Vec<u64>,
     pub(super) metadata: String,
     pub(super) status: Status,
     pub(super) id: Option<TransactionId>,
@@ -82,7 +84,11 @@ pub(super) fn conflict(id: TransactionId, difference: Difference) -> String {
 }
 
 impl Payment {
-    pub(super) fn of(row: &cairn_tables::Asset, asset: Rc<Asset>) -> Result<Self, String> {
+    pub(super) fn of(
+        row: &cairn_tables::Asset,
+        asset: Rc<Asset>,
+        payout: &Payout,
+    ) -> Result<Self, String> {
         let recipient = row.owner.as_deref().ok_or("there is no recipient")?;
         let Recipient { condition: recipient, keys: recipient_keys, .. } =
             Recipient::without_amount(recipient)
@@ -97,6 +103,8 @@ impl Payment {
             return Err("the amount is 0, so there is nothing to pay".to_owned());
         }
         let amount = shares_in(amount, asset.decimals)?;
+        let numbers = payout.numbers.get(&row.row).into_iter().flatten();
+        let other_amounts = numbers.filter_map(|it| shares_in(it, asset.decimals).ok()).collect();
         let reference = row.reference.clone().filter(|reference| !reference.trim().is_empty());
         let reference = reference.ok_or("there is no reference")?;
         // The format has no empty metadata.
@@ -110,6 +118,7 @@ impl Payment {
             recipient_keys,
             asset,
             amount,
+            other_amounts,
             metadata: metadata.to_owned(),
             status: Status::Due,
             id: None,

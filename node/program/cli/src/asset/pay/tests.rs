@@ -11,7 +11,9 @@ use clap::Parser;
 
 use super::{
     Arguments,
-    review::{Asset, Committed, LastPayment, LastPayments, Ledger, Paid, Review, unconfirmed},
+    review::{
+        Asset, Committed, LastPayment, LastPayments, Ledger, Paid, Review, last_among, unconfirmed,
+    },
     rows::{Payment, Status},
     schedule::Schedule,
 };
@@ -93,19 +95,22 @@ impl Ledger for Memory {
 
     fn last_payments(&self, recipients: &[Vec<&Payment>]) -> Result<Vec<LastPayments>, Failure> {
         self.recipients_read.set(self.recipients_read.get() + recipients.len());
-        let last = |row: &&Payment| {
-            let wanted = (row.asset.id, row.recipient.fingerprint(), row.amount);
-            let earlier = self.transactions.iter().rfind(|Transaction { paid, .. }| {
-                (paid.asset, paid.recipient, paid.amount) == wanted
-            })?;
-            let metadata = Json::parse(earlier.metadata.as_bytes()).ok()?;
-            let reference = metadata["reference"].as_str().filter(|_| !earlier.is_sealed);
-            Some(LastPayment {
-                reference: reference.map(str::to_owned),
-                is_tagged: earlier.is_tagged,
-            })
+        let last = |rows: &Vec<&Payment>| {
+            let wanted = (rows[0].asset.id, rows[0].recipient.fingerprint());
+            let newest_first = self.transactions.iter().rev();
+            let got = newest_first.filter(|it| (it.paid.asset, it.paid.recipient) == wanted);
+            let got = got.filter_map(|earlier| {
+                let metadata = Json::parse(earlier.metadata.as_bytes()).ok()?;
+                let reference = metadata["reference"].as_str().filter(|_| !earlier.is_sealed);
+                Some(LastPayment {
+                    amount: earlier.paid.amount,
+                    reference: reference.map(str::to_owned),
+                    is_tagged: earlier.is_tagged,
+                })
+            });
+            last_among(&Vec::from_iter(got), rows)
         };
-        Ok(recipients.iter().map(|rows| rows.iter().map(last).collect()).collect())
+        Ok(recipients.iter().map(last).collect())
     }
 
     fn compare(
@@ -452,6 +457,51 @@ fn other_flags_and_columns_pay_no_row_again() {
             (orders, "--reference-column Order --field Job=job", Err("paid already")),
             ("recipient,amount|@B,1|@C,3", "--batch jan", Err("row 2: you have last paid…under a reference")),
             ("recipient,amount,Order|@B,1,O-1|@C,2,O-2", "--reference-column Order", Ok("")),
+        ],
+    ]);
+}
+
+#[test]
+fn another_order_of_dates_pays_no_row_again() {
+    let file = "recipient,amount,reference|@B,41,03/04/2026";
+    let (day_first, month_first) = ("--date day-month-year", "--date month-day-year");
+    #[rustfmt::skip]
+    check([
+        &[
+            (file, day_first,   Ok("4100")),
+            (file, month_first, Err("row 2…a changed form of \"2026-04-03\"…--new")),
+            ("recipient,amount,reference|@B,42,03/04/2026", month_first, Ok("4200")),
+        ][..],
+        &[
+            (file, day_first, Ok("4100")),
+            ("recipient,amount,reference|@B,41,03/04/2026|@B,41,04/03/2026", day_first, Ok("4100")),
+        ],
+        &[
+            (file, day_first, Ok("4100")),
+            ("recipient,amount,reference|@B,41,2026-03-04", "", Ok("4100")),
+        ],
+    ]);
+}
+
+#[test]
+fn another_column_of_amounts_pays_no_row_again() {
+    let file = "recipient,id,net,job,gross|@B,G-1,71,J-1,101";
+    let next = "recipient,id,net,job,gross|@B,G-2,71,J-2,102";
+    let net_as_batch = "--batch g2 --amount-column net --field gross= --field id= --field job=";
+    let net_by_job = "--reference-column job --amount-column net --field gross= --field id=";
+    let gross = "--reference-column id --amount-column gross --field net= --field job=";
+    let confirmed = format!("{gross} --new 2");
+    #[rustfmt::skip]
+    check([
+        &[
+            (file, net_as_batch,       Ok("7100")),
+            (file, gross,              Err("row 2…the amount of another column with --batch…--new")),
+            (file, confirmed.as_str(), Ok("10100")),
+            (next, gross,              Ok("10200")),
+        ][..],
+        &[
+            (file, net_by_job, Ok("7100")),
+            (file, gross,      Err("row 2: the value in column \"job\" is a paid reference")),
         ],
     ]);
 }
