@@ -131,8 +131,9 @@ fn a_row_whose_date_was_imported_as_text_is_not_imported_again() {
     let (_federation, shell) = started("class-import-earlier", 1);
     shell.key("a.key");
     shell.says(&words("class create seat --unique name --key a.key"));
-    fs::write(shell.home.join("a.csv"), "name,sold\nstalls,3/24/2026 9:08 PM\n").unwrap();
-    for class in ["", "--class seat"] {
+    for (class, seat) in [("", "stalls"), ("--class seat", "circle")] {
+        let table = format!("name,sold\n{seat},3/24/2026 9:08 PM\n");
+        fs::write(shell.home.join("a.csv"), table).unwrap();
         let import = |flags| {
             shell.values(&words(&format!("asset import a.csv --key a.key {class} {flags}")))
         };
