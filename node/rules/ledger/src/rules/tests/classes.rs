@@ -164,8 +164,9 @@ fn a_block_reads_a_class_once_and_a_failed_read_is_no_refusal() {
         decisions
             .map(|it| it.unwrap().outcomes.iter().filter(|it| **it == Outcome::Committed).count())
     };
+    assert_eq!(committed(0), Err("failed"));
     // One of the reads is the class's key in the cache.
-    assert_eq!((0..=5).map(committed).find(Result::is_ok), Some(Ok(20)));
+    assert_eq!((1..=5).map(committed).find(Result::<usize, &str>::is_ok), Some(Ok(20)));
 }
 
 #[test]
