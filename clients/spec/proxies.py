@@ -96,7 +96,9 @@ class Proxy(BaseHTTPRequestHandler):
         is_write = b'"fulfillment"' in body
         network.sent += [body] * is_write
         is_down = network.is_down(self.target)
-        fault = network.fault_of_write(body.startswith(b"[")) if is_write else None
+        # A list is an array, or has a transaction on each line.
+        is_list = body.startswith(b"[") or b"}\n{" in body
+        fault = network.fault_of_write(is_list) if is_write else None
         is_liar = network.fault in ("hidden_demand", "only_liar") and self.target == network.targets[0]
         if fault == "held_request":
             network.held = self.target, self.path, body
