@@ -53,9 +53,7 @@ fn sentence(error: &Error) -> String {
                 301 | 302 | 307 | 308 => "; redirects are not followed: use the URL that it names",
                 _ => answer.code.as_ref().map_or("", remedy),
             };
-            // Only the node knows whether it would answer with old data.
-            let said = answer.to_string().replace("`stale=true`", "--stale");
-            format!("{}{hint}", harmless(&said))
+            format!("{}{hint}", harmless(&answer.to_string()))
         }
         Error::OutcomeUnknown { id, cause } => outcome_unknown(id, cause),
         Error::NotFound(NotFound::Refused(id)) => format!("{error}: cairn tx show {id} says why"),
@@ -170,7 +168,7 @@ fn remedy(code: &ErrorCode) -> &'static str {
         ErrorCode::ClassExists => {
             "; cairn class show prints its definition, and cairn class update changes it"
         }
-        ErrorCode::NotCurrent => "; cairn status says why",
+        ErrorCode::NotCurrent => "; cairn status says why, and --stale reads old data",
         ErrorCode::ClassShard => "; with --shards and without --shard the command finds the shard",
         ErrorCode::LinkNotOpen | ErrorCode::LinkCap => "; cairn link show prints the link",
         ErrorCode::ClassIssuer => {
@@ -353,20 +351,6 @@ mod tests {
             let client = Client::new([Stub::start(vec![(status, body)]).url]).unwrap();
             let said = failure(client.send(b"{}", Wait::Committed).unwrap_err()).message;
             assert!(said.contains(wanted), "{said}");
-        }
-    }
-
-    #[test]
-    fn stale_is_advised_only_by_a_node_that_would_answer_with_old_data() {
-        let table = [
-            (r#"{"code":"NOT_CURRENT","detail":"accept old data with `stale=true`"}"#, true),
-            (r#"{"code":"NOT_CURRENT","detail":"it has resumed"}"#, false),
-        ];
-        for (body, is_advised) in table {
-            let client = Client::new([Stub::start(vec![(400, body)]).url]).unwrap();
-            let said = failure(client.send(b"{}", Wait::Committed).unwrap_err()).message;
-            assert!(said.contains("cairn status says why"), "{said}");
-            assert_eq!(said.contains("--stale"), is_advised, "{said}");
         }
     }
 }
