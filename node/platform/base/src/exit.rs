@@ -38,7 +38,7 @@ pub enum ExitCode {
     StorageFailed = 17,
     /// An unusable key file.
     Key = 18,
-    /// Signing state that another process has locked.
+    /// Signing state, or data in TiKV, that another process of the validator uses.
     SignStateLocked = 19,
     /// A violated safety guarantee.
     SafetyViolated = 20,
@@ -124,7 +124,7 @@ impl ExitCode {
                 "A key file is missing, damaged, or not the key that the genesis names; or the signer of the member key fails at the first start",
                 "Restore a member key from its copy. Remove a damaged `consensus.key`: the validator makes and registers a new one (in protocol 1 it only follows the chain then)"),
             Self::SignStateLocked => (
-                "Another process uses the signing state",
+                "Another process uses the signing state, or the process of the validator's earlier volume still uses its data in TiKV",
                 "Stop that process: two validators must never sign with one key"),
             Self::SafetyViolated => (
                 "A safety guarantee is violated, for example by two decided blocks at one height; or a recovery has abandoned blocks of this validator",
