@@ -26,7 +26,7 @@ const TRANSACTIONS: &[f64] = &[1.0, 4.0, 16.0, 64.0, 128.0, 256.0, 512.0, 1024.0
 const ROUNDS: &[f64] = &[1.0, 2.0, 3.0, 4.0, 6.0, 10.0];
 
 /// Maximum number of routes of all ports, including "other".
-const ROUTES: usize = 114;
+const ROUTES: usize = 116;
 
 /// Maximum number of sinks in one node.
 pub const SINKS_MAX: usize = 18;
