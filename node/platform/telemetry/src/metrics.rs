@@ -142,9 +142,9 @@ cairn_metrics::metrics! {
     order_term: Gauge = gauge("cairn_order_term", "terms");
     /// Batches that the log has ordered and that are in no stored block.
     order_backlog: Gauge = gauge("cairn_order_backlog", "entries");
-    /// Batches in stored blocks, by whether the log had ordered them here by then.
+    /// Batches in stored blocks: ordered by the log here, taken without it, or alone with nothing to order them against.
     batches: Counters = counters(
-        "cairn_batches_total", "batches", &[("path", Values::Of(&["log", "direct"]))]
+        "cairn_batches_total", "batches", &[("path", Values::Of(&["log", "direct", "alone"]))]
     );
     /// Appends to the log by this validator.
     appends: Counters = counters(

@@ -209,6 +209,8 @@ bugs! {
     BatchesNotInJournal,
     /// A proposer takes only the batches that the log has ordered.
     WaitForLog,
+    /// A validator keeps its batches out of the log after another origin has begun to send.
+    AloneForGood,
     /// A proposer fills a block in the order of arrival, whoever sent the batches.
     NoQuotas,
     /// A proposer cuts a block with too many steps without regard to the origins behind the cut.
@@ -346,6 +348,8 @@ bugs! {
 
     /// A tail whose blocks do not continue the tip in TiKV at a start is never used.
     TailIgnoredBehindGap,
+    /// Storing any recovery again ends the guard of the blocks that TiKV has lost.
+    ReplayedRecoveryEndsLoss,
     /// A page of a file is accepted at any offset.
     PageOfAnyOffset,
     /// A process adds pages to an extent that another one has begun.
