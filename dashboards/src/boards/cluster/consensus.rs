@@ -64,10 +64,10 @@ fn paths() -> Vec<Panel> {
         )
     };
     vec![
-        Panel::lines("Batches that the log ordered", Unit::Ratio, "Share of the batches in blocks that the log had ordered at each validator. Without a log it is 0. A low share means that the log has no leader (see *Leader of the log*), or takes longer than a proposer waits: `log_wait_ms`, or `spec.logWait` on Kubernetes. If *Round trip* shows that members are far apart, choose the order `direct`.")
+        Panel::lines("Batches that the log ordered", Unit::Ratio, "Share of the batches in blocks that the log had ordered at each validator. Batches do not count while only one validator takes writes, because they skip the log. Without a log it is 0. A low share means that the log has no leader (see *Leader of the log*), or takes longer than a proposer waits: `log_wait_ms`, or `spec.logWait` on Kubernetes. If *Round trip* shows that members are far apart, choose the order `direct`.")
             .min(0.0)
             .max(1.0)
-            .query(VALIDATOR, format!("{} / {}", batches(r#",path="log""#), batches(""))),
+            .query(VALIDATOR, format!("{} / {}", batches(r#",path="log""#), batches(r#",path!="alone""#))),
         Panel::states("Passed over", &[(0, "takes its turns", "green"), (1, "as proposer", "orange"), (2, "as leader", "purple"), (3, "as both", "red")], "Validators that lose their turns as proposer because they failed them, or may not lead the log because they did not serve. After a restart that is normal, and ends within 64 of its turns. If it lasts under load, check its *Round trip*, *fsync* and *CPU*.")
             .query("{{validator}}", "max by (validator) (cairn_proposer_passed_over{@}) + 2 * max by (validator) (cairn_order_deposed{@})"),
         Panel::lines("Bytes in batches", Unit::BytesPerSecond, "Bytes of transactions per second that each validator sends in batches. They are sent to all validators and written to all disks. Near the capacity of disks or network, only fewer or smaller transactions help.")

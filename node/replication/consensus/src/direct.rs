@@ -17,6 +17,7 @@
 //! | `batch` | a signed batch, its bytes and its limits |
 //! | `note` | the small messages about batches |
 //! | `pool` | the batches that are in no block yet; in `selection`, which of them a proposer takes |
+//! | `run` | the batches that skip the log, because only one origin sends |
 //! | `recent` | the blocks and batches that the pool remembers |
 //! | `quotas` | the quota of a block that each origin gets |
 //! | `overrun` | the batches that stay when they take too many steps together |
@@ -32,7 +33,7 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | its own batches | Its quota of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. With too many steps, two needless executions of each block by its proposer. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. |
+//! | its own batches | Its quota of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. With too many steps, two needless executions of each block by its proposer. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. There it also ends the run of another origin, whose next batch waits for the log in vain. |
 //! | batches of others | None: it cannot change them, and one that is in a block is dropped. |
 //! | an entry of the log | A batch comes earlier or later within a block, and by at most [`PathStart::log_wait`] later into one. |
 //! | `Contents` | One needless execution or wait, and then the body is fetched. The proposer's own note has precedence. |
@@ -51,6 +52,7 @@ mod pool;
 mod quotas;
 mod recent;
 mod relays;
+mod run;
 #[cfg(test)]
 mod tests;
 

@@ -20,6 +20,7 @@ const DUE_MS: u64 = 110;
 #[derive(Default)]
 pub(super) struct Batches {
     pub(super) has_log: bool,
+    skips_log: bool,
     /// The position up to which it has read the log.
     read: u64,
     /// The batches that its chain has taken and that are in no block, and when each came.
@@ -60,7 +61,7 @@ impl Node {
     pub(crate) fn submit(&mut self, transactions: Body, scene: &mut Scene<'_>) {
         let batch = self.sign(transactions, scene);
         self.pending.push(Arc::clone(&batch));
-        if self.process.as_ref().is_some_and(|process| process.batches.has_log) {
+        if self.process.as_ref().is_some_and(|it| it.batches.has_log && !it.batches.skips_log) {
             scene.network.at(0, Event::Reference { node: self.me, batch: batch.id() });
         }
         let checked = candidates(batch.transactions(), |bytes| scene.invariants.known(bytes));
@@ -158,6 +159,11 @@ impl Node {
             }
             // The clients of the simulation never fill a window.
             Action::Window(_) => {}
+            Action::UseLog(is_used) => {
+                if let Some(process) = &mut self.process {
+                    process.batches.skips_log = !is_used;
+                }
+            }
             Action::EmptyBatch => scene.network.at(0, Event::EmptyBatch { node: from, life }),
         }
     }

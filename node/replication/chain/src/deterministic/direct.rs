@@ -135,6 +135,7 @@ impl<H: Host> Chain<H> {
             match ending {
                 Ending::Ordered => self.metrics.batches.with_label_values(&["log"]).inc(),
                 Ending::Direct => self.metrics.batches.with_label_values(&["direct"]).inc(),
+                Ending::Alone => self.metrics.batches.with_label_values(&["alone"]).inc(),
                 // The metric counts only the batches that reach a block.
                 Ending::Expired => {}
             }

@@ -82,6 +82,8 @@ pub enum Action {
     Oversized(BatchId),
     /// From now on, keep the load of the own batches that are in no block yet within this limit.
     Window(usize),
+    /// From now on, append the references of own batches to the log, or not. At the start they are appended.
+    UseLog(bool),
     /// Make a batch without transactions. Only a block ends a height, and a block needs a batch. The peers may have
     /// none left, because a crash has emptied their pools since the height began.
     EmptyBatch,
@@ -237,13 +239,23 @@ impl DirectPath {
     ) {
         // An own batch may take the extra room that the pool has for proposed ones.
         let has_extra_room = true;
-        if !self.pool.offer(batch, has_extra_room, now) {
+        if !self.offer(batch, has_extra_room, now) {
             self.actions.push(Action::Ended(batch.id()));
             return;
         }
         self.pool.set_candidates(&batch.id(), candidates);
         self.actions
             .extend(self.other_validators().map(|peer| Action::Batch(peer, Arc::clone(batch))));
+    }
+
+    /// See [`Pool::offer`].
+    fn offer(&mut self, batch: &Arc<SignedBatch>, has_extra_room: bool, now: Duration) -> bool {
+        let needed_log = self.pool.needs_log();
+        let is_new = self.pool.offer(batch, has_extra_room, now);
+        if self.pool.needs_log() != needed_log {
+            self.actions.push(Action::UseLog(!needed_log));
+        }
+        is_new
     }
 
     /// Takes a batch from a peer, which need not be its origin.
@@ -266,7 +278,7 @@ impl DirectPath {
         if is_proposed && origin != self.me && !self.pool.holds(&id) {
             self.pool.make_room(origin, |held| self.contents.is_awaited(held));
         }
-        let is_new = self.pool.offer(batch, is_proposed, now);
+        let is_new = self.offer(batch, is_proposed, now);
         // A batch that may be replayed is kept only for the vote. A later copy from its origin makes it an ordinary
         // batch, but a later copy from another peer does not restrict an ordinary one.
         if is_new || !may_be_replayed {

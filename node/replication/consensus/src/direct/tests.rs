@@ -6,6 +6,7 @@ use cairn_ledger::{
     block::{Body, Header},
     execution::candidates,
     ids::{BlockId, Hash, Height, Peer},
+    planted::{Bug, with_bug},
     vote::VoteKind,
 };
 use cairn_store::{memory::MemoryStore, testing::Federation};
@@ -144,6 +145,49 @@ fn a_proposer_waits_for_the_log_only_while_it_is_in_time() {
     let mut without_log = Validator::new(false);
     without_log.receive(&batches[0], 0);
     assert!(without_log.path.has_work(ms(0)));
+}
+
+/// Validator 0 sends a run of batches, and then validator 1 sends one. Returns each change of the log's use.
+fn uses_of_the_log() -> Vec<(u64, bool)> {
+    let mut validator = Validator::new(true);
+    let mut changes = Vec::new();
+    for at in 1..=100 {
+        let text = at.to_string();
+        let batch = validator.batch(Peer::from(at == 90), at, &[&text]);
+        if at == 90 {
+            validator.path.receive_batch(1, &batch, ms(at));
+        } else {
+            validator.path.add_own_batch(&batch, Vec::new(), ms(at));
+        }
+        validator.path.apply_block(Height(10 + at), &body(&[&text]), ms(at));
+        for action in validator.path.take_actions() {
+            if let Action::UseLog(is_used) = action {
+                changes.push((at, is_used));
+            }
+        }
+    }
+    changes
+}
+
+#[test]
+fn an_origin_skips_the_log_until_another_one_sends() {
+    let expected = [(u64::from(run::UNLOGGED_AFTER), false), (90, true)];
+    assert_eq!(uses_of_the_log(), expected);
+    assert_ne!(with_bug(Bug::AloneForGood, uses_of_the_log), expected);
+}
+
+#[test]
+fn a_proposer_does_not_wait_for_the_log_in_a_long_run() {
+    let mut validator = Validator::new(true);
+    for at in 1..=50 {
+        let text = at.to_string();
+        let batch = validator.batch(if at == 45 { 2 } else { 1 }, at, &[&text]);
+        validator.receive(&batch, at);
+        let is_alone = at > u64::from(run::UNAWAITED_AFTER) && at < 45;
+        assert_eq!(validator.path.has_work(ms(at)), is_alone, "batch {at}");
+        let endings = validator.path.apply_block(Height(10 + at), &body(&[&text]), ms(at));
+        assert_eq!(endings, [if is_alone { Ending::Alone } else { Ending::Direct }]);
+    }
 }
 
 #[test]

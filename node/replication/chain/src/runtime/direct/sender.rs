@@ -107,9 +107,12 @@ impl BatchSender {
         }
         let steps = outgoing.as_ref().map_or(0, Outgoing::steps);
         let sent = SentBatch { id, load, steps, age: Stopwatch::start(), transactions: outgoing };
-        self.undecided.state.lock().batches.push(sent);
+        let mut state = self.undecided.state.lock();
+        state.batches.push(sent);
+        let references = self.references.as_ref().filter(|_| !state.skips_log);
+        drop(state);
         self.inbox.send(Event::Direct(DirectEvent::Own(batch, candidates)));
-        if let Some(references) = &self.references {
+        if let Some(references) = references {
             // The queue is full only while the log hangs, and then no proposer waits for the log.
             let _ = references.try_send(id);
         }
@@ -151,6 +154,10 @@ impl UndecidedBatches {
         self.changed.notify_one();
     }
 
+    pub(super) fn set_log_use(&self, is_used: bool) {
+        self.state.lock().skips_log = !is_used;
+    }
+
     /// Asks for a batch without transactions. A height that has begun ends only with a block, which needs a batch.
     pub(super) fn request_empty_batch(&self) {
         self.wants_empty_batch.notify_one();
@@ -171,6 +178,8 @@ struct UndecidedState {
     last_delay: Duration,
     /// The limit on the load of the batches; [`Limits::window`] until a block changes it.
     load_max: Option<usize>,
+    /// Whether the batches are alone, so that the log has nothing to order.
+    skips_log: bool,
 }
 
 impl UndecidedState {
