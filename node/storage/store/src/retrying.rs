@@ -279,6 +279,7 @@ impl Maintenance for RetryingStore {
         fn write_resume_point(resume_point: ResumePoint) -> Result<Ticket, StoreError>;
         fn publish_resume_point(ticket: &Ticket, tickets: Vec<u8>) -> Result<(), StoreError>;
         fn withdraw_resume_points() -> Result<(), StoreError>;
+        fn abandon_lost_blocks() -> Result<(), StoreError>;
     }
 }
 

@@ -126,6 +126,16 @@ impl Federation {
 
     /// Executes transactions on the state of the store and decides the block, without storing it.
     pub fn decide(&self, store: &dyn Store, transactions: &[Arc<[u8]>]) -> (Arc<Block>, Changes) {
+        self.decide_edited(store, transactions, |_| {})
+    }
+
+    /// The same, with a change of the header before it is certified.
+    pub(crate) fn decide_edited(
+        &self,
+        store: &dyn Store,
+        transactions: &[Arc<[u8]>],
+        edit: impl FnOnce(&mut Header),
+    ) -> (Arc<Block>, Changes) {
         if self.genesis.rules().commits_to_past() {
             crate::add_past(store).unwrap();
         }
@@ -143,7 +153,8 @@ impl Federation {
         let (_, link) = FederationTip::founded(&self.genesis).after(tip.height.next(), []);
         let draft =
             HeaderDraft { tip: &tip, order_to, federation: link, proposer: 0, now_ms: time_ms };
-        let header = block::build_header(&OneCore, draft, &candidates, &decisions.outcomes);
+        let mut header = block::build_header(&OneCore, draft, &candidates, &decisions.outcomes);
+        edit(&mut header);
         changes.state.end_block(header.id());
         let certificate = self.certify(&header);
         let outcomes = decisions.outcomes;

@@ -66,6 +66,8 @@ use cairn_ledger::{
     block::{Block, Header, Place, Tip},
     genesis::Genesis,
     ids::{Hash, Height},
+    planted,
+    recovery::is_recovery,
     state::{Changes, StateHash},
 };
 use cairn_tikv::{CallError, Space};
@@ -168,6 +170,7 @@ pub struct TikvStore {
     retained: Mutex<Retained>,
     /// See [`TikvStatus::lost_to`].
     lost_to: Height,
+    highest: highest_stored::HighestStored,
     sizes: Mutex<sizes::GroupSizes>,
     workers: Workers,
     /// Dropped last, so that the directory stays locked until then.
@@ -512,6 +515,9 @@ impl StoreWriter for TikvStore {
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
+        if planted!(ReplayedRecoveryEndsLoss) && is_recovery(&block.header) {
+            self.abandon_lost_blocks()?;
+        }
         self.committer.commit(&[NextBlock { block, changes }])
     }
 
@@ -607,6 +613,10 @@ impl Maintenance for TikvStore {
         self.withdraw()
     }
 
+    fn abandon_lost_blocks(&self) -> Result<(), StoreError> {
+        self.signals.retry(|| self.highest.abandon(&self.tikv, &self.tip()))
+    }
+
     /// Nothing more is prunable if a size that is not in memory cannot be read, as while TiKV is unreachable.
     fn prune_height_for(&self, bytes: u64) -> Height {
         self.newest_blocks_within(bytes).map_or_else(|_| self.pruned_to(), |newest| newest.after)
@@ -672,7 +682,7 @@ impl Store for TikvStore {
             tail_bytes: tail.bytes,
             tail_age: tail.age,
             lost_to: self.lost_to,
-            highest_stored: self.committer.highest.height(),
+            highest_stored: self.highest.height_above(&self.tip()),
             files: self.pager.usage(),
         };
         StoreStatus { name: Some("tikv"), change: None, tikv: Some(tikv) }

@@ -71,7 +71,7 @@ pub struct TikvStatus {
     /// While the tip is lower, [`StoreReader::written_block`] may still find the block after the tip.
     pub lost_to: Height,
     /// The highest block that the store had before TiKV lost blocks. It survives restarts, and is 0 once the chain has
-    /// passed it, or a recovery has abandoned it.
+    /// reached its time, or has [abandoned](Maintenance::abandon_lost_blocks) it.
     pub highest_stored: Height,
     /// The files of the indexes.
     pub files: PagerUsage,
@@ -446,6 +446,15 @@ pub trait Maintenance {
     /// # Errors
     /// As [`Self::write_resume_point`]. The call may be repeated.
     fn withdraw_resume_points(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Forgets [`TikvStatus::highest_stored`]. Call it when the chain has registered a consensus key that this volume
+    /// has never used. That registration is not among the lost blocks, so the chain has left their branch.
+    ///
+    /// # Errors
+    /// When TiKV does not respond, or a file cannot be written. The call may be repeated.
+    fn abandon_lost_blocks(&self) -> Result<(), StoreError> {
         Ok(())
     }
 

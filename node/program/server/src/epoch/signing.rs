@@ -19,7 +19,12 @@ use cairn_ledger::{
 };
 use cairn_store::{Findings, Store};
 
-use crate::{LOG_TARGET, Problem, config::Config, failures::journal_failure, start::exists};
+use crate::{
+    LOG_TARGET, Problem,
+    config::Config,
+    failures::{journal_failure, store_failure},
+    start::exists,
+};
 
 /// The signing state: whether this validator may sign, and with what.
 pub(crate) struct Signing {
@@ -127,7 +132,7 @@ pub(crate) fn open_signing(
     store: &dyn Store,
     findings: &Findings<Problem>,
 ) -> Result<Signing, Failure> {
-    let mut signing = open_key_and_journal(data, history, role, store.tip().height, findings)?;
+    let mut signing = open_key_and_journal(data, history, role, store, findings)?;
     let before_loss = store.status().tikv.map_or(Height(0), |tikv| tikv.highest_stored);
     let in_store = store.last_written().max(before_loss);
     signing.highest_stored_height = signing.highest_stored_height.max(in_store);
@@ -144,9 +149,10 @@ fn open_key_and_journal(
     data: &Path,
     history: &History,
     role: Role,
-    tip: Height,
+    store: &dyn Store,
     findings: &Findings<Problem>,
 ) -> Result<Signing, Failure> {
+    let tip = store.tip().height;
     let path = data.join("consensus.key");
     let set = &history.epoch().set;
     set_aside_taken_key(data, history, role, findings)?;
@@ -180,6 +186,9 @@ fn open_key_and_journal(
     let journal_path = data.join("journal");
     // A key that was registered later begins with a journal of its own.
     let is_newly_registered = history.rules().changes_validators() && keys::is_unused(&path)?;
+    if is_newly_registered {
+        store.abandon_lost_blocks().map_err(store_failure)?;
+    }
     let chain = set.chain();
     let is_unusable = || {
         let opened = Journal::open(&journal_path, chain, key.public(), tip);

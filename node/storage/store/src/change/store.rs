@@ -118,6 +118,7 @@ impl Maintenance for ChangingStore {
         fn write_resume_point(resume_point: ResumePoint) -> Result<Ticket, StoreError>;
         fn publish_resume_point(ticket: &Ticket, tickets: Vec<u8>) -> Result<(), StoreError>;
         fn withdraw_resume_points() -> Result<(), StoreError>;
+        fn abandon_lost_blocks() -> Result<(), StoreError>;
         fn unloaded_filter_bytes() -> u64;
         fn first_unindexed() -> Option<Height>;
         fn index_pruned(block: &Block) -> Result<(), StoreError>;

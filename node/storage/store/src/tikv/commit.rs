@@ -20,8 +20,8 @@ use cairn_ledger::block::{Block, Tip};
 use parking_lot::Mutex;
 
 use super::{
-    highest_stored::HighestStored, keyring::is_committed_in_clear, mover::Mover,
-    remote_blocks::RemoteBlocks, stored_tip::StoredTip, tail::TailBlock,
+    keyring::is_committed_in_clear, mover::Mover, remote_blocks::RemoteBlocks,
+    stored_tip::StoredTip, tail::TailBlock,
 };
 use crate::{StoreError, index::Indexer, next_block::NextBlock, pool};
 
@@ -35,7 +35,6 @@ pub(super) struct Committer {
     pub(super) mover: Arc<Mover>,
     pub(super) blocks: Arc<RemoteBlocks>,
     pub(super) index: Arc<Indexer>,
-    pub(super) highest: HighestStored,
     /// The data directory.
     pub(super) directory: PathBuf,
     /// Every commit waits for TiKV. The simulation sets it, whose runs must not depend on the timing of a thread.
@@ -64,7 +63,6 @@ impl Committer {
         let _commits = self.commits.lock();
         self.index.assert_next(blocks);
         self.index.wait_for_capacity()?;
-        blocks.iter().try_for_each(|next| self.highest.follow(&next.block.header))?;
         // The rows for the index are encoded during the write. The number of transactions tells the pool whether a
         // second thread is worthwhile.
         let transactions: usize = blocks.iter().map(|next| next.block.body.len()).sum();

@@ -26,6 +26,8 @@ pub(super) const WATERMARK: &[u8] = b"0mark";
 pub(super) const PRUNED: &[u8] = b"0pruned";
 /// The ticket of the published resume point, encrypted under the [resume key](super::resume_key).
 pub(super) const TICKETS: &[u8] = b"0tickets";
+/// A copy of the [record of a lost tip](super::highest_stored).
+pub(super) const HIGHEST: &[u8] = b"0highest";
 /// A copy of the [layout](super::layout).
 pub(super) const LAYOUT: &[u8] = b"0layout";
 

@@ -1,10 +1,15 @@
-//! Keeps the highest block that the store had before TiKV lost blocks, in a file on the volume.
+//! Keeps the last tip that the store had before TiKV lost blocks, in a file on the volume. TiKV has a copy for a volume
+//! that resumes.
 //!
 //! A start after the loss moves the pinned tip back, and a validator with a new consensus key has no journal that knows
-//! the height. So only this file keeps a recovery from abandoning the lost blocks unnoticed.
+//! the height. So only this record keeps a recovery from abandoning the lost blocks unnoticed.
 //!
-//! The height counts until the chain has passed it, or has taken another branch. A block of a later time proves one of
-//! the two. So does a recovery that the store has never had; one that it has had is among the lost blocks.
+//! The record counts while the store's tip may be an ancestor of the lost tip. Two things prove that it is none:
+//!
+//! * It is not older than the lost tip, because each block is later than its parent.
+//! * The chain has registered a key that this volume never used: see [`crate::Maintenance::abandon_lost_blocks`].
+//!
+//! A recovery alone proves nothing, because it may be among the lost blocks.
 
 use std::{
     fs,
@@ -12,14 +17,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_ledger::{
-    block::{Header, Tip},
-    ids::{BlockId, Height},
-    recovery::is_recovery,
-};
+use cairn_ledger::{block::Tip, ids::Height};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use super::{authenticated::AuthenticatedKeys, families::HIGHEST};
 use crate::{
     StoreError,
     files::{corrupt, io_error, replace},
@@ -27,31 +29,23 @@ use crate::{
 
 pub(super) const FILE: &str = "tikv.highest";
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 struct LostTip {
     height: Height,
     time_ms: u64,
 }
 
-/// The content of the file.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Content {
-    lost: Option<LostTip>,
-    /// The recoveries that the store has committed.
-    recoveries: Vec<BlockId>,
-}
-
 /// The open file. Each change is durable when its call returns.
 pub(super) struct HighestStored {
     path: PathBuf,
-    content: Mutex<Content>,
+    lost: Mutex<Option<LostTip>>,
 }
 
 impl HighestStored {
     pub(super) fn open(directory: &Path) -> Result<Self, StoreError> {
         let path = directory.join(FILE);
-        let content = match fs::read(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => Content::default(),
+        let lost = match fs::read(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
             read => {
                 let bytes = read.map_err(io_error("reading", &path))?;
                 serde_json::from_slice(&bytes).map_err(|error| {
@@ -60,83 +54,53 @@ impl HighestStored {
                 })?
             }
         };
-        Ok(Self { path, content: Mutex::new(content) })
+        Ok(Self { path, lost: Mutex::new(lost) })
     }
 
-    /// 0 if no block is lost.
-    pub(super) fn height(&self) -> Height {
-        self.content.lock().lost.map_or(Height(0), |lost| lost.height)
+    /// Gives a volume that resumes the record of the lost volume.
+    pub(super) fn restore(tikv: &AuthenticatedKeys, directory: &Path) -> Result<(), StoreError> {
+        let Some(copy) = tikv.get_one_authentic(HIGHEST)? else { return Ok(()) };
+        replace(&directory.join(FILE), |file| file.write_all(&copy))
     }
 
-    /// Records a tip that the store had. Call it before the last evidence of that tip is overwritten.
-    pub(super) fn raise(&self, tip: &Tip) -> Result<(), StoreError> {
-        self.update(|content| {
-            if content.lost.is_none_or(|lost| lost.height < tip.height) {
-                content.lost = Some(LostTip { height: tip.height, time_ms: tip.time_ms });
-            }
-        })
+    /// The height of the lost tip if the record counts, and else 0. It is above `tip` even if TiKV has gone back to a
+    /// longer branch that was abandoned.
+    pub(super) fn height_above(&self, tip: &Tip) -> Height {
+        self.later_than(tip).map_or(Height(0), |lost| lost.height.max(tip.height.next()))
     }
 
-    /// Records that the chain has a block of this time.
-    pub(super) fn advance_to(&self, time_ms: u64) -> Result<(), StoreError> {
-        self.update(|content| content.lost = content.lost.filter(|lost| lost.time_ms >= time_ms))
-    }
-
-    /// Records a decided block, before it is stored.
-    pub(super) fn follow(&self, header: &Header) -> Result<(), StoreError> {
-        if is_recovery(header) {
-            self.follow_recovery(header.id())?;
-        }
-        self.advance_to(header.time_ms)
-    }
-
-    fn follow_recovery(&self, block: BlockId) -> Result<(), StoreError> {
-        self.update(|content| {
-            if !content.recoveries.contains(&block) {
-                content.recoveries.push(block);
-                content.lost = None;
-            }
-        })
-    }
-
-    fn update(&self, change: impl FnOnce(&mut Content)) -> Result<(), StoreError> {
-        let mut content = self.content.lock();
-        let mut changed = content.clone();
-        change(&mut changed);
-        if changed != *content {
-            replace(&self.path, |file| file.write_all(&serde_json::to_vec(&changed)?))?;
-            *content = changed;
+    /// Records a tip that the store had, if it is later than `kept`. Call it before the last evidence of that tip is
+    /// overwritten.
+    pub(super) fn raise(&self, lost: &Tip, kept: &Tip) -> Result<(), StoreError> {
+        if lost.time_ms > self.later_than(kept).map_or(kept.time_ms, |it| it.time_ms) {
+            self.write(Some(LostTip { height: lost.height, time_ms: lost.time_ms }))?;
         }
         Ok(())
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use cairn_ledger::ids::ChainId;
+    /// Writes the copy in TiKV, if the record counts.
+    pub(super) fn copy_to(&self, tikv: &AuthenticatedKeys, tip: &Tip) -> Result<(), StoreError> {
+        let Some(lost) = self.later_than(tip) else { return Ok(()) };
+        let copy = serde_json::to_vec(&lost).expect("plain fields serialise");
+        tikv.put_each(vec![(HIGHEST.to_vec(), copy)])
+    }
 
-    use super::*;
+    /// Removes the record and its copy, if it counts.
+    pub(super) fn abandon(&self, tikv: &AuthenticatedKeys, tip: &Tip) -> Result<(), StoreError> {
+        if self.later_than(tip).is_some() {
+            tikv.remove_each(vec![HIGHEST.to_vec()])?;
+            self.write(None)?;
+        }
+        Ok(())
+    }
 
-    #[test]
-    fn only_a_new_recovery_or_a_later_block_ends_the_loss() {
-        let directory = cairn_testing::Scratch::new("highest-stored");
-        let open = || HighestStored::open(&directory.0).unwrap();
-        let tip = |height| Tip {
-            height: Height(height),
-            time_ms: 100 * height,
-            ..Tip::genesis(ChainId([1; 32]))
-        };
-        let [lost_recovery, new_recovery] = [BlockId([1; 32]), BlockId([2; 32])];
-        open().follow_recovery(lost_recovery).unwrap();
-        open().raise(&tip(47)).unwrap();
-        open().raise(&tip(40)).unwrap();
-        open().follow_recovery(lost_recovery).unwrap();
-        open().advance_to(tip(46).time_ms).unwrap();
-        assert_eq!(open().height(), Height(47));
-        open().follow_recovery(new_recovery).unwrap();
-        assert_eq!(open().height(), Height(0));
-        open().raise(&tip(47)).unwrap();
-        open().advance_to(tip(48).time_ms).unwrap();
-        assert_eq!(open().height(), Height(0));
+    fn later_than(&self, tip: &Tip) -> Option<LostTip> {
+        self.lost.lock().filter(|lost| lost.time_ms > tip.time_ms)
+    }
+
+    fn write(&self, lost: Option<LostTip>) -> Result<(), StoreError> {
+        replace(&self.path, |file| file.write_all(&serde_json::to_vec(&lost)?))?;
+        *self.lost.lock() = lost;
+        Ok(())
     }
 }

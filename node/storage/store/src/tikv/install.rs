@@ -47,7 +47,6 @@ impl TikvStore {
         })?;
         // The draft is finished first, so that a start which finds the new tip also finds the index for it.
         draft.finish()?;
-        self.committer.highest.follow(&last.header)?;
         self.signals.retry(|| self.mover.jump_to(&stored))?;
         self.index.take_draft(&last.header, stored.state)?;
         // TiKV still has the blocks up to `old_height`, but the new index counts them as absent, and an erasure

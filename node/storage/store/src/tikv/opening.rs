@@ -160,28 +160,25 @@ impl OpenedKeys {
             .create_if_missing(|| is_pinned_block_encrypted(&keys.tikv, &keys.pinned))?;
         let selection = keys.selection(&genesis, findings)?;
         let watermark = selection.watermark;
-        let pinned_height = keys.pinned.stored().map_or(Height(0), |pinned| pinned.tip.height);
         let highest = HighestStored::open(directory.path())?;
         let stored = selection.claim(keys.pinned.stored(), directory.backup.as_ref(), &highest)?;
         let ReadKeys { tikv, mut pinned, .. } = keys;
         let after_tail = tikv.tail.load(&stored, |block| has_current_key(&tikv, block))?;
-        if stored.tip.height < pinned_height
-            && let Some(last) = tikv.tail.last_loaded()
-        {
-            highest.raise(&last)?;
-        }
-        highest.advance_to(after_tail.tip.time_ms)?;
         // The selected tip is lower than the pinned tip if TiKV has lost blocks. Only here does the pin go back.
         if !pinned.stored().is_some_and(|pinned| pinned.has_same_block(&stored)) {
+            if let Some(last) = tikv.tail.last_loaded() {
+                highest.raise(&last, &after_tail.tip)?;
+            }
             pinned.pin(&stored)?;
         }
+        highest.copy_to(&tikv, &after_tail.tip)?;
         // The watermark must not vouch for blocks above the tip. It is higher after a rollback, and after a crash
         // during the installation of a snapshot.
         if stored.tip.height < watermark {
             let lowered = Watermark { height: stored.tip.height, block: stored.tip.block };
             tikv.update(WATERMARK, move |_| Ok(Some(lowered.encode())))?;
         }
-        let lost_to = highest.height().max(tikv.tail.last_behind_gap());
+        let lost_to = highest.height_above(&after_tail.tip).max(tikv.tail.last_behind_gap());
         Ok(Self {
             genesis,
             tikv,
@@ -306,7 +303,6 @@ impl TikvStore {
         let committer = Committer {
             commits: Mutex::default(),
             mover: Arc::clone(&mover),
-            highest,
             directory: directory.path().to_owned(),
             always_waits: options.always_waits,
             needs_tikv: false.into(),
@@ -341,6 +337,7 @@ impl TikvStore {
             all_volumes: None,
             deleted_to: Mutex::default(),
             lost_to,
+            highest,
             sizes: Mutex::default(),
             workers: Workers::default(),
             directory,

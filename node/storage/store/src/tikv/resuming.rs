@@ -14,7 +14,7 @@ use super::{
     KEYRING_FILE, KEYRING_PARTS_DIRECTORY, SCRUB_POSITION_FILE, SECRET_FILE, TikvStore,
     authenticated::Secret,
     families::{PRUNED, TICKETS, TIP},
-    highest_stored,
+    highest_stored::HighestStored,
     indexing::index_directory_in,
     layout,
     opening::{ReadKeys, other_volumes},
@@ -55,7 +55,6 @@ impl TikvStore {
         }
         // Without it, a new volume would begin to read all blocks at once.
         resume_point.add_if_present(&path(SCRUB_POSITION_FILE))?;
-        resume_point.add_if_present(&path(highest_stored::FILE))?;
         self.mover.move_through(self.index.height())?;
         resume_point.add_bytes(&path(pinned::FILE), self.mover.encode_pin());
         resume_point.add_bytes(&path(layout::FILE), self.layout.encode());
@@ -210,6 +209,7 @@ fn check_fits_blocks(
     if keys.tikv.keyring.pruned_to() < pruned {
         keys.tikv.keyring.remove_through(pruned)?;
     }
+    HighestStored::restore(&keys.tikv, restored)?;
     pin_next_block(&mut keys, genesis)?;
     let tip = keys.selection(genesis, findings)?.peek(keys.pinned.stored())?.tip.height;
     let pinned = keys.pinned.stored().map_or(Height(0), |stored| stored.tip.height);

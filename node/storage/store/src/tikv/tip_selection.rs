@@ -39,7 +39,7 @@ pub(super) struct TipSelection<'a> {
 
 impl TipSelection<'_> {
     /// Selects the tip and writes the id of this process into it, which stops an older process at
-    /// its next commit. A higher tip that this gives up is recorded in `highest` first.
+    /// its next commit. A later tip that this gives up is recorded in `highest` first.
     pub(super) fn claim(
         &self,
         pinned: Option<&StoredTip>,
@@ -55,8 +55,8 @@ impl TipSelection<'_> {
             let claimed = StoredTip { writer: next_writer(previous), ..selected };
             // A volume that has resumed pins the tip of its resume point. One block more is only an interrupted write.
             let ahead = in_tikv.as_ref().filter(|it| it.tip.height > pinned_height.next());
-            if let Some(lost) = ahead.or(pinned).filter(|it| it.tip.height > claimed.tip.height) {
-                highest.raise(&lost.tip)?;
+            for lost in ahead.into_iter().chain(pinned) {
+                highest.raise(&lost.tip, &claimed.tip)?;
             }
             match self.compare_and_set(in_tikv, claimed.clone()) {
                 Ok(()) => return Ok(claimed),

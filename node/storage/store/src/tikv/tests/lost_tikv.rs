@@ -1,6 +1,6 @@
 //! TiKV loses data, and the volumes stay. A seeded simulation has three validators with a TiKV each, and one backup.
-//! Between losses they commit, move their tails, erase and prune. After each loss, one start must give every validator
-//! the longest chain that tails, TiKV and the backup have together.
+//! Between losses they commit, recover, move their tails, erase and prune. After each loss, one start must give every
+//! validator the longest chain that tails, TiKV and the backup have together. Meanwhile each knows the height that it had.
 //!
 //! `CAIRN_SIM_SEED=17` repeats one seed.
 
@@ -9,6 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use cairn_ledger::{
     erasure::Mark,
     planted::{Bug, with_bug},
+    recovery::MARK,
 };
 
 use super::{random_chains::RandomChain, *};
@@ -62,6 +63,10 @@ impl Machine {
 /// The last block that TiKV has.
 fn moved_to(store: &TikvStore) -> u64 {
     store.tip().height.0 - store.status().tikv.unwrap().tail_blocks
+}
+
+pub(super) fn highest_stored(store: &TikvStore) -> Height {
+    store.status().tikv.unwrap().highest_stored
 }
 
 fn later_block(store: &TikvStore) -> Option<Arc<Block>> {
@@ -145,7 +150,13 @@ impl World {
     fn commit(&mut self) {
         let count = 1 + self.below(3);
         let transactions: Vec<_> = (0..count).map(|_| self.chain.next().bytes).collect();
-        let (block, changes) = self.federation.decide(&self.decided, &transactions);
+        let is_recovery = self.plan.len() % 5 == 2;
+        let (block, changes) =
+            self.federation.decide_edited(&self.decided, &transactions, |header| {
+                if is_recovery {
+                    header.federation.as_mut().unwrap().extension = MARK;
+                }
+            });
         self.decided.commit(&block, &changes).unwrap();
         self.validators.iter().for_each(|it| it.store.commit(&block, &changes).unwrap());
         self.plan.push((block, changes));
@@ -231,6 +242,9 @@ impl World {
             10 => self.restart(one),
             _ => {}
         }
+        let store = &self.validators[one].store;
+        let highest = highest_stored(store).max(store.tip().height);
+        assert_eq!(highest.0, self.plan.len() as u64, "it has forgotten the height");
         true
     }
 
@@ -238,8 +252,6 @@ impl World {
         let Validator { store, machine, earlier } = self.validators.remove(one);
         drop(store);
         let store = self.start(&machine);
-        let highest = store.status().tikv.unwrap().highest_stored.max(store.tip().height);
-        assert_eq!(highest.0, self.plan.len() as u64, "a restart has forgotten the height");
         self.validators.insert(one, Validator { store, machine, earlier });
     }
 }
@@ -272,12 +284,12 @@ fn one_start_after_a_loss_of_tikv_gives_the_longest_surviving_chain() {
 }
 
 #[test]
-fn the_simulation_finds_the_planted_bug_of_a_lost_tikv() {
-    let fails = |seed: u64| {
-        catch_unwind(AssertUnwindSafe(|| with_bug(Bug::TailIgnoredBehindGap, || run(seed))))
-            .is_err()
-    };
-    assert!((0..SEEDS).any(fails));
+fn the_simulation_finds_the_planted_bugs_of_a_lost_tikv() {
+    for bug in [Bug::TailIgnoredBehindGap, Bug::ReplayedRecoveryEndsLoss] {
+        let fails =
+            |seed: u64| catch_unwind(AssertUnwindSafe(|| with_bug(bug, || run(seed)))).is_err();
+        assert!((0..SEEDS).any(fails), "{bug:?} was not found");
+    }
 }
 
 fn commit_blocks(
@@ -326,12 +338,59 @@ fn the_height_before_a_rollback_survives_any_number_of_starts() {
     machine.keys.put_back(earlier);
     for _ in 0..3 {
         let store = machine.start(&federation, None).unwrap();
-        let highest = store.status().tikv.unwrap().highest_stored;
-        assert_eq!((store.tip().height, highest), (Height(3), Height(5)));
+        assert_eq!((store.tip().height, highest_stored(&store)), (Height(3), Height(5)));
     }
     let store = machine.start(&federation, None).unwrap();
     commit_blocks(&federation, &store, "again", 3);
-    assert_eq!(store.status().tikv.unwrap().highest_stored, Height(0));
+    assert_eq!(highest_stored(&store), Height(0));
+}
+
+#[test]
+fn each_loss_counts_until_it_is_abandoned_whichever_branch_tikv_returns_to() {
+    let federation = Federation::newest(4);
+    let (machine, _) = with_tail(&federation, 3);
+    let start = || machine.start(&federation, None).unwrap();
+    let stop = |store: TikvStore| {
+        store.stop();
+        drop(store);
+        machine.forget_moved_blocks();
+        machine.keys.copy()
+    };
+    let commit = |store: &TikvStore, time_ms: u64, extension: [u8; 16]| {
+        let (block, changes) = federation.decide_edited(store, &[], |header| {
+            header.time_ms = time_ms;
+            header.federation.as_mut().unwrap().extension = extension;
+        });
+        store.commit(&block, &changes).unwrap();
+    };
+    let heights = |store: &TikvStore| (store.tip().height.0, highest_stored(store).0);
+    let trunk = machine.keys.copy();
+    let store = start();
+    commit_blocks(&federation, &store, "abandoned", 2);
+    let abandoned = stop(store);
+
+    machine.keys.put_back(trunk.clone());
+    let store = start();
+    commit(&store, 3001, MARK);
+    assert_eq!(heights(&store), (4, 7), "a recovery may be among the lost blocks");
+    store.abandon_lost_blocks().unwrap();
+    stop(store);
+    let store = start();
+    assert_eq!(heights(&store), (4, 0));
+    commit(&store, 9000, [0; 16]);
+    let recovered = stop(store);
+
+    machine.keys.put_back(trunk);
+    let store = start();
+    commit(&store, 3001, MARK);
+    assert_eq!(heights(&store), (4, 5));
+    stop(store);
+    for (keys, expected) in [(abandoned, (7, 8)), (recovered, (5, 0))] {
+        machine.keys.put_back(keys);
+        let store = start();
+        assert_eq!(heights(&store), expected);
+        stop(store);
+    }
 }
 
 #[test]

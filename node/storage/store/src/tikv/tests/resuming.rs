@@ -21,7 +21,7 @@ use cairn_ledger::{
     planted::{Bug, with_bug},
 };
 
-use super::{random_chains::RandomChain, *};
+use super::{lost_tikv::highest_stored, random_chains::RandomChain, *};
 use crate::tikv::{
     resuming::{prepare, read_ticket},
     stored_tip::StoredTip,
@@ -393,8 +393,8 @@ fn a_resume_point_whose_blocks_tikv_has_lost_is_refused() {
     assert!(is_refused() && !with_bug(Bug::ResumePointUnchecked, is_refused));
 }
 
-#[test]
-fn a_new_volume_offers_the_blocks_behind_one_that_tikv_has_lost() {
+/// TiKV has four blocks except the second, and a resume point of the first.
+fn with_gap() -> World {
     let mut world = World::new(0);
     world.commit();
     assert!(world.publish(ROUTINE));
@@ -404,6 +404,28 @@ fn a_new_volume_offers_the_blocks_behind_one_that_tikv_has_lost() {
     let is_of_second_block =
         |key: &[u8]| key[0] == families::blocks::LETTER && key[2..9] == 2_u64.to_be_bytes()[1..];
     world.keys.rows.lock().retain(|key, _| !is_of_second_block(key));
+    world
+}
+
+#[test]
+fn new_volumes_know_the_lost_height_until_it_is_abandoned_whatever_their_resume_point_is() {
+    let World { keys, federation, place, .. } = &with_gap();
+    // The second volume publishes a resume point, and then abandons the lost blocks.
+    for (highest, abandons) in [(4, false), (4, true), (0, false)] {
+        let volume = Scratch::absent();
+        let mut publisher = place.publisher(federation.genesis.chain(), &volume.0);
+        let store = resume(keys, &volume.0, federation, &publisher);
+        assert_eq!((store.tip().height, highest_stored(&store)), (Height(1), Height(highest)));
+        if abandons {
+            publisher.publish(&store, ResumePoint::default(), ROUTINE).unwrap();
+            store.abandon_lost_blocks().unwrap();
+        }
+    }
+}
+
+#[test]
+fn a_new_volume_offers_the_blocks_behind_one_that_tikv_has_lost() {
+    let world = with_gap();
     let volume = Scratch::absent();
     let store = resume(&world.keys, &volume.0, &world.federation, &world.publisher);
     assert_eq!(store.tip().height, Height(1));
