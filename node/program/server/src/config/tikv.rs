@@ -107,7 +107,7 @@ pub(super) struct TikvSection {
     /// is writable and outside `data`]
     resume_key_file: Option<PathBuf>,
     /// The Kubernetes Secret that keeps this key instead, in the pod's namespace. The pod's service account must be
-    /// allowed to `get` and `patch` it.
+    /// allowed to `get` and `patch` it. Each ledger needs its own.
     resume_key_secret: Option<String>,
 }
 

@@ -11,7 +11,7 @@ use cairn_base::{
     files::{self, Draft, FileKind},
 };
 use cairn_ledger::ids::ChainId;
-use cairn_store::tikv::{KeyPlace, Publisher};
+use cairn_store::tikv::{KeyPlace, Publisher, ResumeKeyError};
 
 use super::secret::SecretEntry;
 use crate::{
@@ -39,7 +39,12 @@ pub(super) fn publisher(config: &Config, chain: ChainId) -> Result<Option<Publis
             None => return Ok(None),
         },
     };
-    Ok(Some(Publisher::new(place, chain, &config.name, &config.data)))
+    let is_inherited = place.is_inherited();
+    let publisher = Publisher::new(place, chain, &config.name, &config.data);
+    if !is_inherited && let Err(why @ ResumeKeyError::OtherChain { .. }) = publisher.read_key() {
+        return Err(Failure::new(ExitCode::Config, format!("tikv.resume_key_file: {why}")));
+    }
+    Ok(Some(publisher))
 }
 
 /// A file beside the member key, unless that is on the volume or read-only. Several validators and ledgers may keep their
@@ -88,7 +93,7 @@ impl KeyPlace for KeyFile {
     fn replace(&self, expected: Option<&[u8]>, new: Option<&[u8]>) -> io::Result<()> {
         // The target of a link is replaced, or it would keep the old key.
         let path = self.0.canonicalize().unwrap_or_else(|_| self.0.clone());
-        // Ledgers that share the file take turns. Errors are ignored, because NFS cannot lock a directory.
+        // Validators that share the file take turns. Errors are ignored, because NFS cannot lock a directory.
         let directory = fs::File::open(path.with_file_name("."));
         let _locked = directory.and_then(|directory| directory.lock().map(|()| directory));
         if self.read()?.as_deref() != expected {
@@ -100,6 +105,10 @@ impl KeyPlace for KeyFile {
         };
         replaced.map_err(files::advise)
     }
+
+    fn is_inherited(&self) -> bool {
+        false
+    }
 }
 
 #[cfg(test)]
@@ -110,7 +119,7 @@ mod tests {
     use crate::config::Overrides;
 
     #[test]
-    fn the_key_never_lies_on_the_volume() {
+    fn the_key_never_lies_on_the_volume_or_beside_that_of_another_chain() {
         let home = Scratch::new("resume-key");
         fs::create_dir(home.0.join("data")).unwrap();
         let has_place = |member_key: &str, setting: &str| {
@@ -128,6 +137,11 @@ mod tests {
         let on_volume = has_place("member.key", "resume_key_file = 'data/keys/resume'");
         assert_eq!(on_volume, Err(ExitCode::Config));
         assert_eq!(fs::read_dir(&home.0).unwrap().count(), 1, "no draft is left");
+        for (chain, expected) in [("01", Ok(true)), ("02", Err(ExitCode::Config))] {
+            let key = format!("cairn-resume-key/1 {} bob 00 {}", chain.repeat(32), "00".repeat(32));
+            fs::write(home.0.join("resume"), key).unwrap();
+            assert_eq!(has_place("member.key", "resume_key_file = 'resume'"), expected);
+        }
     }
 
     #[test]

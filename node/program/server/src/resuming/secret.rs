@@ -115,6 +115,11 @@ impl KeyPlace for SecretEntry {
         }
         Err(io::Error::other("the Secret changes all the time"))
     }
+
+    /// The operator names the Secret after its ledger, and a namespace has one ledger of a name.
+    fn is_inherited(&self) -> bool {
+        true
+    }
 }
 
 fn server_url(host: &str, port: &str) -> String {

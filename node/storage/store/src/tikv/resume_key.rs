@@ -10,7 +10,9 @@
 //!
 //! After a crash or a lost answer at any step, the key in the place opens a whole resume point.
 //!
-//! Ledgers may share a place. It has a line for each chain and validator, and a validator changes only its own.
+//! A place has a line for each validator. The key of another chain there may open data that this chain has taken over
+//! and erases. So such a place is refused, unless that chain has [ended](KeyPlace::is_inherited). Its key then stays until
+//! the first erasure, because it may be the only way back to a ledger that was deleted by mistake.
 //!
 //! ```text
 //! key     = "cairn-resume-key/1 CHAIN VALIDATOR VOLUME SECRET\n"
@@ -56,6 +58,9 @@ pub trait KeyPlace: fmt::Display + Send {
     /// # Errors
     /// After an error it has either content.
     fn replace(&self, expected: Option<&[u8]>, new: Option<&[u8]>) -> io::Result<()>;
+
+    /// Whether another chain with a key in it has ended, because only its successor gets the place.
+    fn is_inherited(&self) -> bool;
 }
 
 /// Why a resume key was not read or stored.
@@ -72,6 +77,16 @@ pub enum ResumeKeyError {
     /// The place has something else, which is never overwritten.
     #[error("{0} has other content than resume keys: choose another place, or empty it")]
     Occupied(String),
+    /// That chain may still need its key.
+    #[error(
+        "{place} has a resume key of the chain {chain}, whose data no erasure here reaches: if that ledger has ended, remove the key; otherwise give each ledger its own place"
+    )]
+    OtherChain {
+        /// Its name.
+        place: String,
+        /// The id of that chain.
+        chain: String,
+    },
     /// The data of that volume may have blocks that exist nowhere else.
     #[error("{0} keeps the resume key of an earlier volume until this validator has caught up")]
     EarlierVolume(String),
@@ -180,7 +195,7 @@ impl Publisher {
     /// The key of this validator and chain in the place, of whichever volume.
     ///
     /// # Errors
-    /// [`ResumeKeyError::Place`], [`ResumeKeyError::Occupied`].
+    /// [`ResumeKeyError::Place`], [`ResumeKeyError::Occupied`], [`ResumeKeyError::OtherChain`].
     pub fn read_key(&self) -> Result<Option<ResumeKey>, ResumeKeyError> {
         self.parse(self.read()?.as_deref())
     }
@@ -230,7 +245,7 @@ impl Publisher {
         };
         self.add_candidate(key.clone());
         self.write(store, point)?;
-        self.replace(content.as_deref(), Some(&key))?;
+        self.replace(content.as_deref(), Some(&key), occasion)?;
         let id = key.id();
         self.candidates = vec![key];
         Ok(replace(&self.directory.join(ID_FILE), |file| file.write_all(&id))?)
@@ -244,10 +259,10 @@ impl Publisher {
         let content = self.read()?;
         // A place with other content is an error only if it has the key too.
         let text = String::from_utf8_lossy(content.as_deref().unwrap_or_default());
-        if !text.lines().filter_map(ResumeKey::decode).any(|key| self.owns(&key)) {
+        if !text.lines().filter_map(ResumeKey::decode).any(|key| self.gives_up(&key, occasion)) {
             Ok(())
         } else if occasion.has_caught_up {
-            self.replace(content.as_deref(), None)
+            self.replace(content.as_deref(), None, occasion)
         } else {
             Err(ResumeKeyError::EarlierVolume(self.place.to_string()))
         }
@@ -283,25 +298,37 @@ impl Publisher {
         let text = String::from_utf8_lossy(content.unwrap_or_default());
         let lines = text.lines().filter(|line| !line.trim().is_empty());
         let keys: Option<Vec<_>> = lines.map(ResumeKey::decode).collect();
-        keys.ok_or_else(|| ResumeKeyError::Occupied(self.place.to_string()))
+        let keys = keys.ok_or_else(|| ResumeKeyError::Occupied(self.place.to_string()))?;
+        match keys.iter().find(|key| key.chain != self.chain && !self.place.is_inherited()) {
+            Some(key) => Err(ResumeKeyError::OtherChain {
+                place: self.place.to_string(),
+                chain: key.chain.clone(),
+            }),
+            None => Ok(keys),
+        }
     }
 
     fn owns(&self, key: &ResumeKey) -> bool {
         key.chain == self.chain && key.validator == self.validator
     }
 
+    fn gives_up(&self, key: &ResumeKey, occasion: Occasion) -> bool {
+        self.owns(key) || (occasion.is_erasure && key.chain != self.chain)
+    }
+
     fn read(&self) -> Result<Option<Vec<u8>>, ResumeKeyError> {
         self.place.read().map_err(|source| self.place_error(source))
     }
 
-    /// Replaces or removes the key of this validator and chain, and keeps all others.
+    /// Replaces or removes the key of this validator and chain. An erasure also removes those of earlier chains.
     fn replace(
         &self,
         expected: Option<&[u8]>,
         own: Option<&ResumeKey>,
+        occasion: Occasion,
     ) -> Result<(), ResumeKeyError> {
         let keys = self.parse_all(expected)?;
-        let others = keys.iter().filter(|key| !self.owns(key));
+        let others = keys.iter().filter(|key| !self.gives_up(key, occasion));
         let content: Vec<u8> = others.chain(own).flat_map(ResumeKey::encode).collect();
         let new = (!content.is_empty()).then_some(content.as_slice());
         self.place.replace(expected, new).map_err(|source| self.place_error(source))

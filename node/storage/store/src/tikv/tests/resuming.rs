@@ -46,6 +46,7 @@ enum Fault {
 struct PlaceState {
     content: Option<Vec<u8>>,
     fault: Fault,
+    is_inherited: bool,
 }
 
 /// A stand-in for a Secret.
@@ -74,6 +75,10 @@ impl KeyPlace for MemoryPlace {
             state.content = new.map(<[u8]>::to_vec);
         }
         if state.fault == Fault::Healthy { Ok(()) } else { Err(io::ErrorKind::TimedOut.into()) }
+    }
+
+    fn is_inherited(&self) -> bool {
+        self.0.lock().is_inherited
     }
 }
 
@@ -488,11 +493,10 @@ fn a_key_that_stays_beside_other_content_is_not_called_removed() {
 }
 
 #[test]
-fn ledgers_and_validators_that_share_a_place_keep_each_others_keys() {
+fn validators_that_share_a_place_keep_each_others_keys() {
     let mut world = World::new(0);
     let own = String::from_utf8(world.place.content().unwrap()).unwrap();
-    let chain = hex::encode(world.federation.genesis.chain().0);
-    let others = own.replace(NAME, "bob") + &own.replace(&chain, "00");
+    let others = own.replace(NAME, "bob");
     world.place.0.lock().content = Some(others.clone().into());
     assert_eq!(world.publisher.read_key().unwrap(), None);
     for occasion in [ROUTINE, ERASURE] {
@@ -503,6 +507,32 @@ fn ledgers_and_validators_that_share_a_place_keep_each_others_keys() {
     }
     world.publisher.remove_key(ROUTINE).unwrap();
     assert_eq!(world.place.content(), Some(others.into()));
+}
+
+#[test]
+fn no_erasure_is_confirmed_beside_the_key_of_another_chain() {
+    let mut world = World::new(0);
+    let own = String::from_utf8(world.place.content().unwrap()).unwrap();
+    let other = own.replace(&hex::encode(world.federation.genesis.chain().0), "00").into_bytes();
+    world.place.0.lock().content = Some(other.clone());
+    for refused in [
+        world.publisher.publish(&world.store, ResumePoint::default(), ROUTINE),
+        world.publisher.publish(&world.store, ResumePoint::default(), ERASURE),
+        world.publisher.remove_key(ERASURE),
+    ] {
+        assert!(matches!(refused, Err(ResumeKeyError::OtherChain { .. })), "{refused:?}");
+    }
+    assert_eq!(world.place.content().as_ref(), Some(&other));
+
+    world.place.0.lock().is_inherited = true;
+    for occasion in [ROUTINE, ERASURE] {
+        world.publisher.publish(&world.store, ResumePoint::default(), occasion).unwrap();
+        assert!(world.publisher.is_key_in_place());
+        assert_eq!(world.place.content().unwrap().starts_with(&other), !occasion.is_erasure);
+    }
+    world.place.0.lock().content = Some(other);
+    world.publisher.remove_key(ERASURE).unwrap();
+    assert_eq!(world.place.content(), None);
 }
 
 #[test]
