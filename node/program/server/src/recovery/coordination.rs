@@ -155,7 +155,7 @@ impl ChainRecovery {
         let lost = names(|report| report.lost_blocks);
         if !lost.is_empty() && !discard_undecided {
             return Err(format!(
-                "{lost} once stored later blocks than any validator has, and they may have been acknowledged. `cairn status` shows how many. Restore them if you can. Otherwise `cairn federation recover --discard-undecided` gives them up"
+                "{lost} once stored later blocks than any asked validator has, and they may have been acknowledged. `cairn status` shows how many. Restore them if you can, also from a validator that you have left out. Otherwise `cairn federation recover --discard-undecided` gives them up. If the report is a lie, `--without NAME` leaves out its validator"
             ));
         }
         let round = next_round(reports.iter().map(|(_, report)| report.round));

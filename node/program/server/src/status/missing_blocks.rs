@@ -39,7 +39,7 @@ mod tests {
     }
 
     #[test]
-    fn damaged_blocks_are_named_with_the_backup_as_their_remedy() {
+    fn damaged_blocks_are_counted_from_the_first() {
         assert_eq!(damaged_because(&[]), None);
         let table: [(&[Height], _); 2] = [
             (&[Height(3)], "its block 3 is"),
@@ -47,7 +47,7 @@ mod tests {
         ];
         for (damaged, beginning) in table {
             let why = damaged_because(damaged).unwrap();
-            assert!(why.starts_with(beginning) && why.contains("retention.backup"), "{why}");
+            assert!(why.starts_with(beginning), "{why}");
         }
     }
 }

@@ -168,7 +168,9 @@ fn remedy(code: &ErrorCode) -> &'static str {
         ErrorCode::ClassExists => {
             "; cairn class show prints its definition, and cairn class update changes it"
         }
-        ErrorCode::NotCurrent => "; cairn status says why, and --stale reads old data",
+        ErrorCode::NotCurrent => {
+            "; cairn status says why, and --stale reads old data unless the node has lost its blocks"
+        }
         ErrorCode::ClassShard => "; with --shards and without --shard the command finds the shard",
         ErrorCode::LinkNotOpen | ErrorCode::LinkCap => "; cairn link show prints the link",
         ErrorCode::ClassIssuer => {
