@@ -277,6 +277,13 @@ pub(super) fn written_data(columns: &[Column], row: &Row) -> Result<Json, String
     data_by(columns, |column| Kind::Text.json(row.cell(column.at)))
 }
 
+/// The texts of the cells that are no fields.
+pub(super) fn left_out(columns: &[Column], row: &Row) -> Vec<String> {
+    let is_field =
+        |at: usize| columns.iter().any(|column| column.at == at && !column.path.is_empty());
+    row.filled().filter(|(at, _)| !is_field(*at)).map(|(_, cell)| cell.shown().to_owned()).collect()
+}
+
 /// The data that earlier releases made of the row: they left more dates as text, and dropped the zeros of `12.00`.
 pub(super) fn earlier_data(columns: &[Column], row: &Row) -> Result<Json, String> {
     data_by(columns, |it| it.kind.earlier_json(row.cell(it.at), it.is_string))

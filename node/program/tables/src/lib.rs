@@ -42,7 +42,7 @@ pub use self::{
     days::DateOrder,
     delimited::{Quotes, Separator},
     exports::Apostrophes,
-    lookalikes::{Imported, Lookalikes},
+    lookalikes::{CellValues, Imported, Lookalikes},
     numbers::Decimal,
     options::{Hidden, Options, RowRange, StatedOrder, named_rows, quoted, row_list},
     payouts::{LeftOut, Payout, UnitColumn},

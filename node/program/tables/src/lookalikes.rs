@@ -7,14 +7,13 @@
 use std::collections::{BTreeSet, HashMap};
 
 use cairn_accounts::csv::unguarded;
-use cairn_ledger::json::{self, Strictness, Value};
+use cairn_ledger::json::{self, Spelling, Strictness, Value};
 
 use crate::{
     cells::{Cell, Origin},
     columns::Column,
     currencies,
     days::{DateOrder, DateStyle, Years},
-    json::Json,
     numbers::{Decimal, stated_number},
     plan::Asset,
 };
@@ -44,6 +43,38 @@ pub struct Imported {
 struct RowField {
     path: String,
     values: BTreeSet<String>,
+}
+
+/// What flags make of a cell.
+pub struct CellValues {
+    /// Its value in the data, if it is a field.
+    pub present: Option<String>,
+    /// Its values under any flags.
+    pub possible: BTreeSet<String>,
+}
+
+impl Asset {
+    /// The text of each value in the data. Idempotency keys depend on these texts, so they never change.
+    pub fn values(&self) -> impl Iterator<Item = String> {
+        leaves(&self.data).into_iter().filter_map(|(_, value)| value)
+    }
+
+    /// The fields, and then the cells that are left out.
+    pub fn cells(&self) -> Vec<CellValues> {
+        let left_out = self.left_out.iter();
+        let left_out = left_out.map(|text| CellValues { present: None, possible: readings(text) });
+        self.fields().map(|(_, cell)| cell).chain(left_out).collect()
+    }
+
+    /// Each field with its path.
+    fn fields(&self) -> impl Iterator<Item = (String, CellValues)> {
+        let written = HashMap::<_, _>::from_iter(leaves(&self.written));
+        leaves(&self.data).into_iter().map(move |(path, present)| {
+            let cell = written.get(&path).and_then(Option::as_ref).or(present.as_ref());
+            let possible = cell.map(|text| readings(text)).unwrap_or_default();
+            (path, CellValues { present, possible })
+        })
+    }
 }
 
 impl Imported {
@@ -109,13 +140,10 @@ impl Lookalikes {
 
     /// Adds a row. `owner` is the value of its column of owners, in one spelling for each owner.
     pub fn add(&mut self, asset: &Asset, owner: Option<&str>) {
-        let written = HashMap::<_, _>::from_iter(leaves(&asset.written));
         let mut fields = Vec::new();
-        for (path, value) in leaves(&asset.data) {
-            let cell = written.get(&path).and_then(Option::as_ref).or(value.as_ref());
-            let mut values = cell.map(|text| readings(text)).unwrap_or_default();
-            values.extend(value.as_deref().map(comparable));
-            fields.push(RowField { path, values });
+        for (path, CellValues { present, possible }) in asset.fields() {
+            let values = possible.iter().chain(&present).map(|value| comparable(value));
+            fields.push(RowField { path, values: values.collect() });
         }
         if let Some(amount) = &asset.amount {
             fields.push(RowField { path: AMOUNT.to_owned(), values: [comparable(amount)].into() });
@@ -181,9 +209,13 @@ fn leaves(object: &str) -> Vec<(String, Option<String>)> {
         } else if let Some(members) = value.as_object() {
             members.iter().for_each(|(name, inner)| add(inner, &format!("{path}.{name}"), found));
         } else if !value.is_null() {
-            let text = value.as_str().map(str::to_owned);
-            let text = text.unwrap_or_else(|| Json::of(value.clone()).to_string());
-            found.push((path.to_owned(), Some(text)));
+            let mut text = Vec::new();
+            match value {
+                Value::String(own) => text.extend(own.bytes()),
+                Value::Array(_) => json::write_canonical(value, &mut text),
+                _ => json::write_spelled(value, Spelling::Written, &mut text),
+            }
+            found.push((path.to_owned(), Some(String::from_utf8_lossy(&text).into_owned())));
         }
     }
     let mut found = Vec::new();
@@ -214,6 +246,10 @@ fn readings(text: &str) -> BTreeSet<String> {
     let numbers = Decimal::ALL.map(|mark| stated_number(&without_currency(text), mark));
     let dates = DateOrder::ALL.map(|order| DateStyle { order, years: Years::ANY }.read(text));
     let boolean = Some(text.to_lowercase()).filter(|text| text == "true" || text == "false");
-    let all = numbers.into_iter().chain(dates).chain([boolean, Some(text.to_owned())]);
-    all.flatten().map(|value| comparable(&value)).collect()
+    let all = numbers.into_iter().chain(dates).chain([
+        boolean,
+        Some(text.to_owned()),
+        Some(unguarded(text)),
+    ]);
+    all.flatten().collect()
 }

@@ -51,6 +51,8 @@ pub struct Asset {
     pub data: String,
     /// The same with the texts of its cells; empty for a file of JSON.
     pub(super) written: String,
+    /// The texts of its cells that are no fields.
+    pub(super) left_out: Vec<String>,
     /// Its value in the column of owners.
     pub owner: Option<String>,
     /// Its value in the column of amounts. A number is spelled in digits, with a point before its decimals.
@@ -76,6 +78,7 @@ impl Asset {
             row,
             data,
             written: String::new(),
+            left_out: Vec::new(),
             owner: owner.map(text),
             amount,
             reference: reference.map(text),
@@ -225,7 +228,8 @@ impl Plan {
             let earlier = earlier.filter(|it| *it != asset.data);
             let earlier = earlier.map(|data| Box::new(Asset { data, ..asset.clone() }));
             let written = columns::written_data(&columns, row).unwrap_or_default().to_string();
-            assets.push(Asset { earlier, written, ..asset });
+            let left_out = columns::left_out(&columns, row);
+            assets.push(Asset { earlier, written, left_out, ..asset });
         }
         if doubts.is_empty() && !empty.is_empty() {
             let rows = named_rows(&empty);

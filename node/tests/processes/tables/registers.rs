@@ -176,7 +176,7 @@ fn other_columns_or_flags_import_no_row_again(market: &Market) {
         assert!(market.list(&import).iter().all(|row| row["resubmitted"] == true));
     }
     let with_class = "asset import kwh.csv --class meter --amount-column kwh --owner-column to";
-    market.refuses(with_class, "an asset that you have issued has the same values");
+    market.refuses(with_class, "an asset that you have issued has or had the same values");
     assert_eq!(market.run("query assets --class meter --count")["count"], 4);
 }
 
@@ -188,21 +188,48 @@ fn other_flags_bring_no_erased_row_back(market: &Market) {
         market.says(&format!("erase --asset {} --yes --wait-confirmed", text(row, "id")))
     };
     let erased = "row 2: an asset that you have issued was erased";
+    let resembles = "row 2: an asset that you have issued has or had the same values";
+    let statuses = |line: &str| {
+        Vec::from_iter(market.list(line).iter().map(|row| text(row, "status").to_owned()))
+    };
 
+    // No fingerprint fits a row that has lost a column.
     market.write("guests.csv", "name,room\nAnn,1\n");
     erase(&market.run(import));
-    market.refuses(&renamed, erased);
     assert_eq!(market.run(import)["resubmitted"], true);
+    market.write("guests.csv", "name,floor\nAnn,3\n");
+    market.refuses(import, erased);
 
     market.write("guests.csv", "name,room\nBen,2\nCleo,3\n");
     erase(&market.list(&format!("{import} --again 2-3"))[0]);
-    market.refuses(&format!("{renamed} --skip-changed"), erased);
-    assert_eq!(market.run(&format!("{renamed} --skip-changed --skip 2"))["status"], "skipped");
+    assert_eq!(statuses(&format!("{renamed} --skip-changed")), ["skipped"; 2]);
+    market.write("guests.csv", "name,floor\nAnn,3\nCleo,3\n");
+    market.refuses(&format!("{import} --skip-changed"), erased);
 
     // Another file, and then the same one without the erased row and with a new one.
     for file in ["name,room\nDora,4\n", "name,room\nCleo,3\nEmil,5\n"] {
         market.write("guests.csv", file);
-        assert!(market.list(import).iter().all(|row| row["status"] == "committed"));
+        assert!(statuses(import).iter().all(|status| status == "committed"));
     }
+
+    // Other imports have come between, and the file has only an erased row.
+    market.write("guests.csv", "name,room\nAnn,1\n");
+    for flags in ["--field name=person", "--text room", "--field room=", "--to b", "--amount 2"] {
+        market.refuses(&format!("{import} {flags}"), resembles);
+    }
+    market.write("guests.csv", "name,room,note\nAnn,1.0,late\n");
+    assert_eq!(statuses(&format!("{import} --skip-changed")), ["skipped"]);
+    assert_eq!(market.run(&format!("{import} --field note="))["resubmitted"], true);
     assert_eq!(market.run("query assets --class guest --count")["count"], 5);
+
+    // The same values for another owner are another row.
+    let owned = format!("{import} --owner-column to");
+    market.write("guests.csv", "seat,to\nstalls,b\ncircle,b\n");
+    erase(&market.list(&owned)[0]);
+    market.write("guests.csv", "seat,to\nbox,b\n");
+    market.run(&owned);
+    market.write("guests.csv", "seat,to\nstalls,c\n");
+    assert_eq!(statuses(&owned), ["committed"]);
+    market.write("guests.csv", "place,to\nstalls,b\n");
+    market.refuses(&owned, resembles);
 }

@@ -2,6 +2,7 @@
 
 mod class;
 mod differences;
+mod fingerprint;
 mod former;
 mod issuer;
 mod lookalikes;

@@ -6,7 +6,7 @@ use cairn_api_types::{
     lookup::{LOOKUP_MAX, Lookup, LookupKey, LookupResult},
 };
 use cairn_ledger::{
-    idempotency::IdempotencyKey, json::Value, terms::Terms, transaction::claimed_id,
+    idempotency::IdempotencyKey, ids::Hash, json::Value, terms::Terms, transaction::claimed_id,
 };
 use cairn_seal::{Derived, Fields, has_data, protect, with_terms};
 
@@ -43,10 +43,22 @@ impl Protection {
         keys: &[&SigningKey],
         copy: u64,
     ) -> Result<Repeatable> {
-        let mut write = self.one_form(draft, keys, copy)?;
+        self.repeatable_with_key(draft, keys, copy, &|derived| derived)
+    }
+
+    /// The same with the idempotency key that `key_of` makes of the derived one. Both count as this write.
+    #[doc(hidden)]
+    pub fn repeatable_with_key(
+        &self,
+        draft: &Prepared,
+        keys: &[&SigningKey],
+        copy: u64,
+        key_of: &dyn Fn(Hash) -> Hash,
+    ) -> Result<Repeatable> {
+        let mut write = self.one_form(draft, keys, copy, key_of)?;
         // The ledger may have it from before protocol 3, or from a release that named no chain.
         if let Some(draft) = without_chain(&write.draft) {
-            let earlier = self.one_form(&draft, keys, copy)?;
+            let earlier = self.one_form(&draft, keys, copy, &|derived| derived)?;
             if earlier.ids.is_empty() {
                 write.ids.extend(claimed_id(&earlier.signed));
             }
@@ -55,7 +67,13 @@ impl Protection {
         Ok(write)
     }
 
-    fn one_form(&self, draft: &Prepared, keys: &[&SigningKey], copy: u64) -> Result<Repeatable> {
+    fn one_form(
+        &self,
+        draft: &Prepared,
+        keys: &[&SigningKey],
+        copy: u64,
+        key_of: &dyn Fn(Hash) -> Hash,
+    ) -> Result<Repeatable> {
         let sign = |prepared: &Prepared| {
             let mut prepared = prepared.clone();
             prepared.try_sign(keys)?;
@@ -73,7 +91,8 @@ impl Protection {
         let signer = keys.iter().find(|key| keys.len() == 1 || draft.clone().sign(&[key]) > 0);
         let signer = *signer.ok_or(PaymentError::NoKey)?;
         let Derived { salt, idempotency_key } = Derived::of(clear, signer, copy);
-        let key = IdempotencyKey { payer: signer.public(), hash: idempotency_key };
+        let derived = IdempotencyKey { payer: signer.public(), hash: idempotency_key };
+        let key = IdempotencyKey { hash: key_of(idempotency_key), ..derived };
         let is_sealed = self.seals(clear);
         let keyed = if is_sealed || creates_with_terms(clear) {
             with_terms(draft, &key.add_to("null"))?
@@ -89,7 +108,9 @@ impl Protection {
             [claimed_id(&unsalted.signed), claimed_id(&signed)]
         };
         let ids = ids.into_iter().flatten().collect();
-        Ok(Repeatable { signed, ids, keys: vec![key], prepared, ..unsalted })
+        let mut keys = vec![key, derived];
+        keys.dedup();
+        Ok(Repeatable { signed, ids, keys, prepared, ..unsalted })
     }
 }
 

@@ -19,7 +19,7 @@ use cairn_ledger::{
 use cairn_tables::Asset;
 use sha2::{Digest, Sha256};
 
-use super::Arguments;
+use super::{Arguments, fingerprint};
 use crate::{
     asset::{
         json_text,
@@ -134,8 +134,9 @@ impl<'a> Issuer<'a> {
         });
         let clear = clear.map_err(|why| failed(why.to_string()))?;
         let again = self.key_of_copy(*copy);
-        let made =
-            self.protection.repeatable(&clear, &[again.as_ref().unwrap_or(&self.key)], *copy);
+        let signer = again.as_ref().unwrap_or(&self.key);
+        let key_of = |derived| fingerprint::key_with(draft.asset, derived, &self.key);
+        let made = self.protection.repeatable_with_key(&clear, &[signer], *copy, &key_of);
         let mut write = made.map_err(|error| failed(failure(error).message))?;
         // The earlier reading may be no valid transaction, and then no asset has it.
         if let Some(Ok(earlier)) = draft.earlier.as_ref().map(|it| self.sign(it, terms)) {

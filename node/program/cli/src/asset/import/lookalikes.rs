@@ -1,19 +1,27 @@
 //! Stops at the rows that an earlier import has written with other flags or columns. Their transactions differ, so they
-//! are compared with the issuer's assets that no row accounts for. An erased asset has nothing to compare, so the other
-//! assets say whether it may be of this file.
+//! are compared with the issuer's assets that no row accounts for. An erased asset has only its fingerprint. If no row
+//! has that, the other assets say whether it may be of this file.
 
-use std::{collections::HashSet, iter::Peekable};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, HashMap, HashSet},
+    iter::Peekable,
+};
 
 use cairn_base::exit::Failure;
 use cairn_client::{ErrorCode, Height, Query, Result as Answer, TransactionId, api::Asset};
 use cairn_tables::{Column, Imported, Lookalikes};
 
 use super::{
-    Arguments,
-    issuer::owners,
+    Arguments, fingerprint,
+    issuer::{Draft, owners},
     survey::{Existing, Survey, Surveyed},
 };
-use crate::{asset::table::Faults, console::progress::Progress, context::client::failure};
+use crate::{
+    asset::table::Faults,
+    console::progress::Progress,
+    context::client::{failure, json_of},
+};
 
 /// The most that API v2 allows.
 const PAGE_ROWS: u64 = 1000;
@@ -27,26 +35,77 @@ pub(super) struct EarlierAssets(Peekable<Box<dyn Iterator<Item = Answer<Asset>>>
 /// The erased assets that no row accounts for.
 #[derive(Default)]
 struct ErasedAssets {
-    last: Option<TransactionId>,
+    by_fingerprint: HashMap<u128, Vec<ErasedAsset>>,
     /// The issuer's last block so far.
     block: Option<Height>,
     /// Whether all its assets in that block are such, and were erased on request. Retention ends every import so.
     fill_block: bool,
 }
 
+struct ErasedAsset {
+    id: TransactionId,
+    /// The results of [`own_amount`] and [`own_owner`].
+    amount: Option<String>,
+    owner: OnceCell<Option<String>>,
+    has_row: bool,
+}
+
 impl ErasedAssets {
     /// Takes each asset of the issuer, oldest first.
-    fn note(&mut self, asset: &Asset, is_accounted: bool) {
+    fn note(
+        &mut self,
+        asset: &Asset,
+        is_accounted: bool,
+        survey: &Survey<'_>,
+        arguments: &Arguments,
+    ) {
         let erasure = asset.erased.as_ref().filter(|_| !is_accounted);
-        self.last = erasure.map(|_| asset.id).or(self.last);
         let is_first = self.block.replace(asset.created.height) != Some(asset.created.height);
         self.fill_block = (is_first || self.fill_block)
             && erasure.is_some_and(|erasure| erasure.ground.as_deref() != Some("retention"));
+        if erasure.is_some() {
+            let metadata = asset.metadata.as_deref().map(json_of).unwrap_or_default();
+            let key =
+                metadata["$cairn"]["idempotency"]["key"].as_str().and_then(|key| key.parse().ok());
+            let fingerprint = key.map_or(0, |key| fingerprint::in_key(&key, &survey.issuer.key));
+            let amount = own_amount(asset, survey, arguments);
+            let erased =
+                ErasedAsset { id: asset.id, amount, owner: OnceCell::new(), has_row: false };
+            self.by_fingerprint.entry(fingerprint).or_default().push(erased);
+        }
     }
 
-    /// One that may be a row: the file was imported in another form, or nothing is left of the last import to tell.
+    /// One that had the values of a row. It counts for each such row, because nothing shows which it was.
+    fn asset_of(&mut self, draft: &Draft<'_>, survey: &Survey<'_>) -> Option<TransactionId> {
+        if self.by_fingerprint.is_empty() {
+            return None;
+        }
+        let number = |amount: &Option<String>| amount.as_ref()?.parse::<f64>().ok();
+        let (amount, owner) = (number(&draft.asset.amount), draft.owner());
+        let mut found = None;
+        for fingerprint in fingerprint::possible(draft.asset) {
+            for erased in self.by_fingerprint.get_mut(&fingerprint).into_iter().flatten() {
+                // An owner that cannot be read may be that of the row.
+                let read = || own_owner(&erased.id, survey).ok().flatten();
+                let is_other = |own: &String| {
+                    erased.owner.get_or_init(read).as_ref().is_some_and(|it| it != own)
+                };
+                if number(&erased.amount).is_none_or(|it| Some(it) == amount)
+                    && !owner.as_ref().is_some_and(is_other)
+                {
+                    erased.has_row = true;
+                    found.get_or_insert(erased.id);
+                }
+            }
+        }
+        found
+    }
+
+    /// One that may be a row although no row has its fingerprint, as after a column was removed, or if an earlier
+    /// release wrote it: the file was imported in another form, or nothing is left of the last import to tell.
     fn suspect(&self, has_lookalikes: bool) -> Option<TransactionId> {
-        self.last.filter(|_| has_lookalikes || self.fill_block)
+        let without_row = self.by_fingerprint.values().flatten().filter(|erased| !erased.has_row);
+        without_row.map(|erased| erased.id).min().filter(|_| has_lookalikes || self.fill_block)
     }
 }
 
@@ -95,7 +154,7 @@ impl EarlierAssets {
             lookalikes.add(draft.asset, draft.owner().as_deref());
         }
         let progress = Progress::counted("comparing", "assets");
-        let mut found = Vec::new();
+        let mut found = BTreeMap::new();
         let mut erased = ErasedAssets::default();
         for (count, asset) in (1..).zip(self.0) {
             progress.at(count);
@@ -112,38 +171,41 @@ impl EarlierAssets {
                 }
                 asset => asset.map_err(failure)?,
             };
-            erased.note(&asset, accounted.contains(&asset.id));
+            erased.note(&asset, accounted.contains(&asset.id), survey, arguments);
             if !accounted.contains(&asset.id)
                 && let Some(row) = row_of(&asset, &lookalikes, survey, arguments)?
             {
                 lookalikes.remove(row);
-                found.push((row, asset.id));
+                found.insert(row, asset.id);
             }
             if lookalikes.is_empty() {
                 break;
             }
         }
         progress.done();
-        found.sort_unstable_by_key(|(row, _)| *row);
-        let position = |row: u64| found.binary_search_by_key(&row, |(row, _)| *row).ok();
+        for draft in &new {
+            if let Some(id) = erased.asset_of(draft, survey) {
+                found.entry(draft.asset.row).or_insert(id);
+            }
+        }
         if let Some(id) = erased.suspect(!found.is_empty()).filter(|_| !has_unique_field) {
             let why = format!(
                 "an asset that you have issued was erased, such as {id}, and other flags or columns may have made it \
                  of the row: leave out the rows that were erased, and for the others {REMEDY}"
             );
             let others =
-                new.iter().map(|draft| draft.asset.row).filter(|row| position(*row).is_none());
+                new.iter().map(|draft| draft.asset.row).filter(|row| !found.contains_key(row));
             others.for_each(|row| faults.add(row, why.clone()));
         }
-        let Some((_, first)) = found.first() else { return Ok(()) };
+        let Some(first) = found.values().next() else { return Ok(()) };
         let why = format!(
-            "an asset that you have issued has the same values, such as {first}, so other flags or columns may have \
+            "an asset that you have issued has or had the same values, such as {first}, so other flags or columns may have \
              imported the row: --skip-changed imports only the other rows, {REMEDY}"
         );
         for (draft, existing) in rows {
-            let Some(at) = position(draft.asset.row) else { continue };
+            let Some(id) = found.get(&draft.asset.row) else { continue };
             if arguments.skip_changed {
-                *existing = Some(Existing::skipped(found[at].1, SKIPPED));
+                *existing = Some(Existing::skipped(*id, SKIPPED));
             } else {
                 faults.add(draft.asset.row, why.clone());
             }
@@ -152,27 +214,36 @@ impl EarlierAssets {
     }
 }
 
-/// The row that resembles an asset. One share and the issuer as the owner are what an import gives without a column.
+/// The row that resembles an asset.
 fn row_of(
     asset: &Asset,
     lookalikes: &Lookalikes,
     survey: &Survey<'_>,
     arguments: &Arguments,
 ) -> Result<Option<u64>, Failure> {
-    let (Some(data), Some(client)) = (&asset.data, survey.client) else { return Ok(None) };
-    let decimals = survey.class.map(|class| class.register.decimals).unwrap_or_default();
-    let amount = asset.amount.parse::<u64>().ok().map(|shares| decimals.text(shares));
-    let amount = amount.filter(|_| arguments.table.amount_column.is_some());
-    let amount = amount.filter(|amount| amount.parse() != Ok(1.0));
-    let mut imported = Imported::new(data.get(), amount.as_deref());
+    let Some(data) = &asset.data else { return Ok(None) };
+    let mut imported = Imported::new(data.get(), own_amount(asset, survey, arguments).as_deref());
     // A list does not have the first owner, so only a likely asset costs a request.
-    if arguments.table.owner_column.is_some() && lookalikes.find(&imported).is_some() {
-        let creation = client.library().transaction(&asset.id).map_err(failure)?;
-        let issuer = survey.issuer.key.public();
-        let first = creation.outputs().first().map(|output| &output.condition);
-        if let Some(owner) = first.filter(|owner| owner.keys()[..] != [issuer]) {
-            imported.set_owner(&owners(owner));
-        }
+    if arguments.table.owner_column.is_some()
+        && lookalikes.find(&imported).is_some()
+        && let Some(owner) = own_owner(&asset.id, survey)?
+    {
+        imported.set_owner(&owner);
     }
     Ok(lookalikes.find(&imported))
+}
+
+/// The first amount, if the rows have their own. An import without such a column gives 1.
+fn own_amount(asset: &Asset, survey: &Survey<'_>, arguments: &Arguments) -> Option<String> {
+    let decimals = survey.class.map(|class| class.register.decimals).unwrap_or_default();
+    let amount = decimals.text(asset.amount.parse::<u64>().ok()?);
+    (arguments.table.amount_column.is_some() && amount.parse() != Ok(1.0)).then_some(amount)
+}
+
+/// The first owner. An import without such a column gives the issuer.
+fn own_owner(id: &TransactionId, survey: &Survey<'_>) -> Result<Option<String>, Failure> {
+    let Some(client) = survey.client else { return Ok(None) };
+    let creation = client.library().transaction(id).map_err(failure)?;
+    let first = creation.outputs().first().map(|output| &output.condition);
+    Ok(first.filter(|owner| owner.keys()[..] != [survey.issuer.key.public()]).map(owners))
 }
