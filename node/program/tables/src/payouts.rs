@@ -1,5 +1,5 @@
-//! What a table of payments needs beyond an import. Any column may change the meaning of a row, so each must be used
-//! or named as ignored.
+//! What a table of payments needs beyond an import. Any column or title may change the meaning of a row, so each must
+//! be used or named as ignored.
 
 mod units;
 
@@ -12,7 +12,7 @@ use super::{
     currencies,
     json::Json,
     numbers::{Decimal, rare_number},
-    options::{Hidden, Options, named_rows, quoted},
+    options::{Hidden, Options, named_rows, quoted, row_list},
     sheet::{Grid, Table},
     values::nested,
 };
@@ -104,6 +104,7 @@ pub(super) fn survey(
             identifiers.push((name, filled));
         }
     }
+    doubts.extend(title_doubt(table, options));
     doubts.extend(unused_doubts(&unused));
     let mut payout = Payout { unchosen: count - table.grid.rows.len(), ..Payout::default() };
     let column = |name: &Option<String>| find(name.as_ref()?);
@@ -121,6 +122,20 @@ pub(super) fn survey(
         payout.money = table.grid.rows.iter().map(|row| (row.number, money(row))).collect();
     }
     Ok(Payout { units, identifiers, numbers, ..payout })
+}
+
+/// A title may say in any words that the amounts are cents or thousands.
+fn title_doubt(table: &Table, options: &Options) -> Option<String> {
+    let unread = table.title.iter().filter(|(row, _)| !options.skips(*row));
+    let (rows, texts): (Vec<u64>, Vec<String>) = unread.cloned().unzip();
+    (!rows.is_empty()).then(|| {
+        format!(
+            "{}: the title {:?} may change what the amounts mean, as a unit does: --skip {} pays them as they are",
+            named_rows(&rows),
+            texts.join(" "),
+            row_list(&rows)
+        )
+    })
 }
 
 /// One message for each column that no flag names, with its values. The last ends with the flags that ignore them all.

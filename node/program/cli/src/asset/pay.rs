@@ -110,7 +110,6 @@ impl Arguments {
             asset: self.asset.as_ref(),
             is_batch: self.batch.is_some(),
             chooses_rows: !self.only.is_empty(),
-            orders_dates: !self.reading.options().date.is_empty(),
             new: &self.new,
             year,
         }

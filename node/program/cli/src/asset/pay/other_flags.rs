@@ -107,7 +107,7 @@ fn paid_in_other_form(
         for (payment, [own, other]) in rows.iter().zip(last_payments) {
             let changed = own.iter().chain(&other).find(|last| is_of_other_form(last));
             let Some(last) = changed.or(own.as_ref()) else { continue };
-            let LastPayment { amount, reference, is_tagged } = last.clone();
+            let LastPayment { amount, reference, is_tagged, has_sealed_reference } = last.clone();
             let what = if amount == payment.amount {
                 "this amount"
             } else {
@@ -123,6 +123,10 @@ fn paid_in_other_form(
                     doubtful[payment.asset.home].push((key, said(Some(text))));
                 }
                 text if is_tagged != request.is_batch => found.push(said(text)),
+                None if !is_tagged && !has_sealed_reference => {
+                    let how = "under a sealed text, which may be the name of a batch";
+                    found.push((payment.row, format!("{what} {how}")));
+                }
                 _ => {}
             }
         }

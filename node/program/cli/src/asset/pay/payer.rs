@@ -17,7 +17,7 @@ use cairn_tables::json::Json;
 use sha2::{Digest, Sha256};
 
 use super::{
-    batch,
+    batch, references,
     review::{Asset, Committed, LastPayment, LastPayments, Ledger, Paid, last_among, unconfirmed},
     rows::{Payment, Status},
 };
@@ -58,6 +58,8 @@ struct Account {
     class: Option<Class>,
     /// A transfer without recipients.
     template: Transfer,
+    /// The tag of new payments. [`Payer::check_rules`] sets it.
+    tag: Option<&'static str>,
 }
 
 impl Ledger for Payer<'_> {
@@ -94,7 +96,7 @@ impl Ledger for Payer<'_> {
         let home = home.expect("the home is one of the shards");
         let template =
             Transfer::of(id).seals(self.seals.clone()).merge_metadata(&self.merge_metadata);
-        self.accounts.insert(id, Account { client, class, template });
+        self.accounts.insert(id, Account { client, class, template, tag: None });
         Ok(Asset { id, home, decimals, names })
     }
 
@@ -164,8 +166,8 @@ impl Ledger for Payer<'_> {
     ) -> Result<Option<Difference>, Failure> {
         let account = &self.accounts[&payment.asset.id];
         let read = self.read.borrow();
-        let compare = |is_tagged: bool| {
-            let transfer = account.transfer(payment, is_tagged);
+        let compare = |tag: Option<&str>| {
+            let transfer = account.transfer(payment, tag);
             let error = match account.client.has_committed(
                 &transfer,
                 &self.keys,
@@ -182,9 +184,10 @@ impl Ledger for Payer<'_> {
             }
             Err(failure(error))
         };
-        match compare(self.is_batch)? {
-            // The batches of earlier releases have no tag.
-            Some(Difference::Request) => compare(false),
+        // The payments of earlier releases have no tag.
+        let tag = if self.is_batch { batch::TAG } else { references::SEALED_TAG };
+        match compare(None)? {
+            Some(Difference::Metadata) if compare(Some(tag))?.is_none() => Ok(None),
             difference => Ok(difference),
         }
     }
@@ -197,7 +200,8 @@ impl<'a> Payer<'a> {
         let keys = recipient.keys();
         let owners = BTreeSet::from_iter(keys.iter().map(ToString::to_string));
         let payer = self.owners[0].to_string();
-        let tag = hex::encode(Sha256::digest(batch::TAG));
+        let [of_batch, of_sealed] =
+            [batch::TAG, references::SEALED_TAG].map(|tag| hex::encode(Sha256::digest(tag)));
         let query = Query::new().owner(&keys[0]).asset(&asset.id);
         let query = query.sort("-height").page_size(RECEIPTS_MAX);
         let first_page = |query: Query| client.outputs(query).next().transpose();
@@ -219,7 +223,8 @@ impl<'a> Payer<'a> {
                 newest_first.push(LastPayment {
                     amount,
                     reference: reference.as_str().map(str::to_owned),
-                    is_tagged: term["request"].as_str() == Some(tag.as_str()),
+                    is_tagged: term["request"].as_str() == Some(of_batch.as_str()),
+                    has_sealed_reference: term["request"].as_str() == Some(of_sealed.as_str()),
                 });
             }
         }
@@ -251,9 +256,9 @@ impl<'a> Payer<'a> {
         })
     }
 
-    /// Checks the due rows of an asset against its class, and that their metadata can be sealed.
+    /// Checks the due rows of an asset against its class, and that their metadata can be sealed. Chooses their tag.
     pub(super) fn check_rules(
-        &self,
+        &mut self,
         asset: &Asset,
         due: &[&Payment],
         faults: &mut Faults,
@@ -273,7 +278,16 @@ impl<'a> Payer<'a> {
             }
             stop.iter().for_each(|why| faults.add(payment.row, why.clone()));
         }
-        client.protection(&contents, class.as_ref(), &self.seals).map(drop).map_err(failure)
+        let protection =
+            client.protection(&contents, class.as_ref(), &self.seals).map_err(failure)?;
+        let seals_reference = protection.seals(&free_form("null", r#"{"reference":"any"}"#));
+        let tag = if self.is_batch {
+            Some(batch::TAG)
+        } else {
+            seals_reference.then_some(references::SEALED_TAG)
+        };
+        self.accounts.entry(asset.id).and_modify(|account| account.tag = tag);
+        Ok(())
     }
 
     pub(super) fn check_balance(&self, asset: &Asset, due: &[&Payment]) -> Result<(), Failure> {
@@ -307,7 +321,7 @@ impl<'a> Payer<'a> {
             let account = &self.accounts[asset];
             let rows = due.iter().map(|at| &payments[*at]);
             self.gather(account, rows.clone().map(|row| u128::from(row.amount)).sum())?;
-            let transfers = Vec::from_iter(rows.map(|row| account.transfer(row, self.is_batch)));
+            let transfers = Vec::from_iter(rows.map(|row| account.transfer(row, account.tag)));
             calls.push((&account.client, transfers));
         }
         // One call pays its assets in turn. Calls at the same moment share requests and blocks, on each shard.
@@ -387,11 +401,11 @@ impl<'a> Payer<'a> {
 }
 
 impl Account {
-    fn transfer(&self, payment: &Payment, is_tagged: bool) -> Transfer {
+    fn transfer(&self, payment: &Payment, tag: Option<&str>) -> Transfer {
         let share = Share { amount: payment.amount, condition: payment.recipient.clone() };
         let transfer = self.template.clone().share(share).metadata(&payment.metadata);
         let transfer = transfer.idempotency_key(&payment.key);
-        if is_tagged { transfer.with_request(batch::TAG) } else { transfer }
+        tag.into_iter().fold(transfer, Transfer::with_request)
     }
 }
 

@@ -16,6 +16,10 @@ use super::{
 };
 use crate::{asset::table::Faults, console::progress::Progress};
 
+/// Its hash is the term `idempotency.request` of each payment with a sealed reference. Earlier releases wrote no tag, so
+/// their sealed references look like the sealed names of their batches.
+pub(super) const SEALED_TAG: &str = "cairn/sealed-reference/1";
+
 /// About so many spellings are held in memory.
 const SPELLINGS_MAX: usize = 20_000;
 
@@ -38,7 +42,7 @@ enum Likeness {
     Same,
     /// A date or a number can be two references by chance.
     Rewritten,
-    /// It is another day, unless `--date` has changed.
+    /// It is another day, unless an earlier run has read the date in another order.
     Transposed,
 }
 
@@ -151,9 +155,7 @@ fn check_spellings(
                 Some(other) => found.extend(twin(payment, other)),
             }
         }
-        if request.orders_dates
-            && let Some(key) = transposed_key(&folded).filter(|key| !by_key.contains_key(key))
-        {
+        if let Some(key) = transposed_key(&folded).filter(|key| !by_key.contains_key(key)) {
             spellings.push(Spelling { payment, key, likeness: Likeness::Transposed });
         }
         if spellings.len() >= SPELLINGS_MAX {

@@ -91,6 +91,8 @@ pub(super) struct LastPayment {
     pub(super) reference: Option<String>,
     /// Whether it has [`batch::TAG`]. The batches of earlier releases lack it.
     pub(super) is_tagged: bool,
+    /// Whether it has [`references::SEALED_TAG`]. The payments of earlier releases lack it.
+    pub(super) has_sealed_reference: bool,
 }
 
 /// For each row of a recipient, the last payment of its amount, and the last of one of its other amounts.
@@ -104,8 +106,6 @@ pub(super) struct Request<'a> {
     pub(super) is_batch: bool,
     /// Whether `--only` may have left out the rows of other assets.
     pub(super) chooses_rows: bool,
-    /// Whether `--date` says how dates are read. An earlier run may have had another order.
-    pub(super) orders_dates: bool,
     /// The rows that are due although they resemble paid ones.
     pub(super) new: &'a [RowRange],
     /// The present year.

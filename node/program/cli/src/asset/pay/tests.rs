@@ -38,7 +38,7 @@ struct Memory {
     contradicts_itself: bool,
     /// Whether new payments seal their references.
     seals: bool,
-    /// Whether new payments are those of a release that gave batches no tag.
+    /// Whether new payments are those of a release that wrote no tags.
     omits_tags: bool,
     /// How often the payments of a recipient were read.
     recipients_read: Cell<usize>,
@@ -51,6 +51,7 @@ struct Transaction {
     metadata: String,
     is_sealed: bool,
     is_tagged: bool,
+    has_sealed_reference: bool,
 }
 
 /// A command that has passed its review.
@@ -106,6 +107,7 @@ impl Ledger for Memory {
                     amount: earlier.paid.amount,
                     reference: reference.map(str::to_owned),
                     is_tagged: earlier.is_tagged,
+                    has_sealed_reference: earlier.has_sealed_reference,
                 })
             });
             last_among(&Vec::from_iter(got), rows)
@@ -170,13 +172,15 @@ impl Memory {
                 Some(Some(_)) => Status::Refused,
                 None => {
                     let recipient = payment.recipient.fingerprint();
+                    let is_batch = payment.key.starts_with("batch ");
                     self.transactions.push(Transaction {
                         shard: payment.asset.home,
                         key: payment.key.clone(),
                         paid: Paid { asset: payment.asset.id, recipient, amount: payment.amount },
                         metadata: payment.metadata.clone(),
                         is_sealed: self.seals,
-                        is_tagged: payment.key.starts_with("batch ") && !self.omits_tags,
+                        is_tagged: is_batch && !self.omits_tags,
+                        has_sealed_reference: self.seals && !is_batch && !self.omits_tags,
                     });
                     Status::Paid
                 }
@@ -298,18 +302,12 @@ fn a_currency_is_also_found_in_amounts_headings_and_json() {
         (json,  "",                                              Err("--field 'currency='")),
         (json,  "--only currency=EUR",                           Ok("100")),
         (json,  "--asset-column currency",                       Ok("100 2")),
-        ("Currency: JPY|recipient,amount,reference|@B,1,A-1|@C,2,A-2",        "", Err("as they are in eur")),
-        ("All amounts in USD|recipient,amount,reference|@B,1,A-1|@C,2,A-2",   "", Err("as they are in eur")),
-        ("Wages in thousands|recipient,amount,reference|@B,1,A-1|@C,2,A-2",   "", Err("as they are in eur")),
-        ("Currency: Swiss francs|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Err("as they are in eur")),
-        ("Amounts in US dollars|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Err("as they are in eur")),
-        ("Amounts in Fiji dollars|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Err("as they are in eur")),
-        ("Amounts are cents|recipient,amount,reference|@B,1,A-1|@C,2,A-2",    "", Err("as they are in eur")),
-        ("Betraege: Rappen|recipient,amount,reference|@B,1,A-1|@C,2,A-2",     "", Err("as they are in eur")),
-        ("Amounts are net|recipient,amount,reference|@B,1,A-1|@C,2,A-2",      "", Ok("100 200")),
-        ("Amounts in JPY|recipient,amount,reference|@B,1,A-1|@C,2,A-2",       "--asset jpy", Ok("1 2")),
-        ("Wages in Leeds|recipient,amount,reference|@B,1,A-1|@C,2,A-2",       "--field unit~of~amount=", Ok("100 200")),
-        ("All wages in January (€)|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "", Ok("100 200")),
+        ("Wages in thousands|recipient,amount,reference|@B,1,A-1|@C,2,A-2",   "", Err("row 1…\"Wages in thousands\"…--skip 1")),
+        ("Wages|Senttiä|recipient,amount,reference|@B,1,A-1|@C,2,A-2",        "--skip 1", Err("row 2…\"Senttiä\"…--skip 2")),
+        ("Wages in Leeds|recipient,amount,reference|@B,1,A-1|@C,2,A-2",       "--skip 1", Ok("100 200")),
+        ("Currency: JPY|recipient,amount,reference|@B,1,A-1|@C,2,A-2",        "--skip 1", Err("as they are in eur")),
+        ("Amounts in JPY|recipient,amount,reference|@B,1,A-1|@C,2,A-2",       "--skip 1 --asset jpy", Ok("1 2")),
+        ("All wages in January (€)|recipient,amount,reference|@B,1,A-1|@C,2,A-2", "--skip 1", Ok("100 200")),
         ("recipient,Amount (in paise),reference|@B,1250,A-1", "--amount-column Amount~(in~paise)", Err("\"paise\"…--field 'unit of amount='")),
         ("recipient,Net pay,reference|@B,1,A-1",        "--amount-column Net~pay",      Ok("100")),
         ("recipient,amount,reference|@B,1,A-1",         "--field unit~of~amount=",      Ok("100")),
@@ -478,7 +476,9 @@ fn another_order_of_dates_pays_no_row_again() {
         ],
         &[
             (file, day_first, Ok("4100")),
-            ("recipient,amount,reference|@B,41,2026-03-04", "", Ok("4100")),
+            ("recipient,amount,reference|@B,41,2026-03-04", "", Err("a changed form of")),
+            ("recipient,amount,reference|@B,41,03/04/2026|@B,41,03/24/2026", "", Err("row 2…a changed form of")),
+            ("recipient,amount,reference|@C,41,2026-03-04", "", Ok("4100")),
         ],
     ]);
 }
@@ -533,6 +533,20 @@ fn a_change_between_batch_and_references_is_confirmed_once() {
             assert_eq!(ledger.transactions.len(), 8);
         }
     }
+}
+
+#[test]
+fn a_sealed_batch_without_a_tag_is_not_paid_again_by_references() {
+    let mut ledger = Memory { seals: true, omits_tags: true, ..Memory::default() };
+    let (file, flags) = wages(0..2, "first", true);
+    ledger.pay(&file, &flags).unwrap();
+    ledger.omits_tags = false;
+    let (file, flags) = wages(0..2, "second", false);
+    let said = ledger.pay(&file, &flags).unwrap_err();
+    assert!(said.contains("rows 2-3: you have last paid"), "{said}");
+    ledger.pay(&file, &format!("{flags} --new 2-3")).unwrap();
+    let (file, flags) = wages(0..2, "third", false);
+    ledger.pay(&file, &flags).unwrap();
 }
 
 #[test]
