@@ -205,6 +205,24 @@ class Events(Shipping):
         readable = [row for row in self.rows("restart") if row]
         self.assertCountEqual(readable, [*before[1:], after[0], *after[2:], *third])
 
+    def test_an_erased_event_does_not_return_in_a_broken_text(self) -> None:
+        self.declared("quoted", erasure={"by": ["issuer"]})
+        # The first one is longer than a piece of a broken text.
+        users = ("SECRET" * 2000, "SECRET", "ann")
+        long, short, new = (json.dumps({"seq": seq, "user": user}) for seq, user in enumerate(users))
+        self.assertEqual(self.counts(self.ship("quoted", long + short, "seq")), [2, 0, 0])
+        for row in self.items("assets", **{"class": "quoted"}):
+            self.erase(row["id"])
+        cut = f'{{"items": [{long}, {short}, {new}, {{"seq": 3, "us'
+        for body in (cut, f'[{{"seq": 4, "user": "cut, {short}, {new}]', f"[INFO] {short}"):
+            self.assertEqual(self.counts(self.ship("quoted", body, "seq", "&list=items"))[:2], [0, 0])
+        found = self.stand_ins("quoted")
+        texts = "".join(stand_in["original"]["text"] for _, stand_in in found)
+        self.assertEqual((texts.count("SECRET"), texts.count(new)), (0, 2))
+        self.assertEqual(self.counts(self.ship("quoted", new, "seq")), [1, 0, 0])
+        self.ship("quoted", cut, "seq", "&list=items")
+        self.assertEqual(len(self.stand_ins("quoted")), len(found))
+
     def test_an_erased_record_of_otlp_does_not_return_when_it_is_observed_again(self) -> None:
         self.declared("observed", erasure={"by": ["issuer"]})
 

@@ -6,6 +6,7 @@
 mod faults;
 mod ids;
 mod otlp;
+mod redaction;
 mod stand_in;
 mod stream;
 mod writer;
@@ -27,6 +28,7 @@ use self::{
     faults::{Faults, Problem},
     ids::{EventId, id_of},
     otlp::Encoding,
+    redaction::Redaction,
     stand_in::StandIn,
     writer::{Event, Outcome, Writer},
 };
@@ -188,8 +190,12 @@ impl<'a, 'call> Delivery<'a, 'call> {
     fn deliver(mut self, entries: Entries<'_>) -> Answer {
         let mut part = Vec::new();
         let mut bytes = 0;
-        for (number, Entry { text, fault, known }) in (1..).zip(entries) {
+        let mut redaction = Redaction::of(self.call.request.body());
+        for (number, Entry { mut text, fault, known }) in (1..).zip(entries) {
             let event = fault.map_or_else(|| self.event(&text), Err);
+            if matches!(known, Known::Nothing | Known::Piece { .. }) && !self.id_fields.is_empty() {
+                redaction.apply(&mut text, |object| self.event(object).ok()?.id, &self.writer)?;
+            }
             bytes += text.len();
             if let Known::Legible(fields) = &known {
                 bytes += fields.len();
@@ -283,9 +289,12 @@ impl<'a, 'call> Delivery<'a, 'call> {
             let fields = stand_in.fields();
             let id =
                 parse(fields.as_bytes()).ok().and_then(|it| id_of(&it, class, &self.id_fields));
-            let id =
-                id.unwrap_or_else(|| format!("{} {body} {}", class.unwrap_or(""), stand_in.number));
-            let hash = self.writer.keyed_hash(&format!("{id}\n{}", stand_in.digest()));
+            let StandIn { number, bytes, .. } = stand_in;
+            // A redaction changes the digest of a broken text, and keeps its size.
+            let hash = self.writer.keyed_hash(&match id {
+                Some(id) => format!("{id}\n{}", stand_in.digest()),
+                None => format!("{} {body} {number} {bytes}", class.unwrap_or("")),
+            });
             NamedRequest::new(format!("stand-in {hash}"), "stand-in")
         };
         let has_ids = !self.id_fields.is_empty();

@@ -60,7 +60,7 @@ pub(super) struct StandIn {
     pub(super) detail: String,
     events: usize,
     is_estimated: bool,
-    bytes: usize,
+    pub(super) bytes: usize,
     hasher: Sha256,
     /// The first bytes of the events, with a line feed between two.
     beginning: Vec<u8>,

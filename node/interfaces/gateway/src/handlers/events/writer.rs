@@ -148,6 +148,16 @@ impl<'a, 'call> Writer<'a, 'call> {
         Ok(())
     }
 
+    /// Whether the ledger has or had each event. One that cannot be compared counts, as in [`Outcome::Incomparable`].
+    pub(super) fn has_events(&self, ids: &[EventId]) -> Result<Vec<bool>, Rejection> {
+        let uses =
+            self.name_uses(&Vec::from_iter(ids.iter().flat_map(|id| [&id.name, &id.former_name])))?;
+        let has = |uses: &[NameUse; 2]| {
+            !matches!(uses, [NameUse::Unused, NameUse::Unused | NameUse::OtherRequest])
+        };
+        Ok(uses.as_chunks().0.iter().map(has).collect())
+    }
+
     /// The outcome of each event that its former name decides.
     fn former_outcomes(&self, ids: &[&EventId]) -> Result<Vec<Option<Outcome>>, Rejection> {
         let uses = self.name_uses(&Vec::from_iter(ids.iter().map(|id| &id.former_name)))?;
