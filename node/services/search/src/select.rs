@@ -4,12 +4,14 @@
 //! |---|---|---|
 //! | outputs of an owner or an asset, in the order of the chain | the store, part by part | `walk` |
 //! | such outputs, sorted by a field | the store, all at once | `sorted` |
+//! | revoked statements, if they are few | their revocations in the search index | `revoked` |
 //! | any other | the search index, and the blocks that it lacks | `indexed` |
 //!
 //! `reader` turns a candidate into its rows.
 
 mod indexed;
 mod reader;
+mod revoked;
 mod sorted;
 mod walk;
 

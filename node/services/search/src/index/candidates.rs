@@ -87,6 +87,19 @@ impl Index {
         })
     }
 
+    /// Up to `most` documents that may match, and do not create their assets.
+    pub(crate) fn find_later_transactions(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        most: usize,
+    ) -> Result<Vec<Position>, StoreError> {
+        self.run_search(|| {
+            let clause = (Occur::MustNot, self.state.fields.term_query(terms::CREATION));
+            Ok(self.find_with_clause(snapshot, selection, clause, most)?.documents)
+        })
+    }
+
     /// Counts the documents that certainly match, and finds up to `most` others that may.
     pub(crate) fn count_matches(
         &self,

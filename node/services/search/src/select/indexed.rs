@@ -38,7 +38,12 @@ impl RowReader<'_> {
         // A row that keeps the bytes of its transaction spares the caller a second read. Rows keep them only from here
         // on: most rows of `read_in_order` belong to the page, unlike the rows that were read above.
         self.body_bytes_left = BODIES_BYTES_MAX;
-        rows.extend(self.read_in_order(index, snapshot)?);
+        let mut in_order = Vec::new();
+        match self.find_revoked(index, snapshot, unindexed)? {
+            Some(candidates) => self.read_part(candidates, &mut in_order)?,
+            None => in_order = self.read_in_order(index, snapshot)?,
+        }
+        rows.extend(in_order);
         rows.extend(irregular_rows);
         Ok(rows)
     }

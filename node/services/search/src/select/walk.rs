@@ -225,7 +225,7 @@ impl RowReader<'_> {
     }
 
     /// Adds the rows of a part until the page is full. Transactions of earlier pages are not read.
-    fn read_part(
+    pub(super) fn read_part(
         &mut self,
         mut candidates: Vec<Candidate>,
         rows: &mut Vec<PositionedRow>,

@@ -100,3 +100,48 @@ fn the_unspent_outputs_of_other_classes_cost_no_transaction() {
         assert_eq!((page.rows.len(), page.explanation.examined), (1, 3), "{assets} other assets");
     }
 }
+
+#[test]
+fn revoked_statements_cost_no_transaction_of_the_others() {
+    let examined = [10, 60].map(|count| {
+        let federation = Federation::newest(1);
+        let store = Arc::new(MemoryStore::new(&federation.genesis));
+        let issuer = Arc::new(key(1));
+        let commit = |draft: Draft| {
+            let signed = draft.with(|it| it.chain = Some(federation.genesis.chain())).sign();
+            let block = federation.commit(&*store, &[Arc::clone(&signed.bytes)]);
+            assert_eq!(block.header.committed, 1);
+            signed
+        };
+        let statements = Vec::from_iter((0..count).map(|number| {
+            let draft = Draft::create(&issuer, serde_json::json!({"number": number}));
+            commit(draft.with(|it| it.about = Some(Subject::Key(issuer.public()))))
+        }));
+        for revoked in [7, 1, 4].map(|at| &statements[at]) {
+            let draft = Draft::transfer(&issuer, revoked.id, revoked.output(0));
+            commit(draft.with(|it| it.retire = Some(0)));
+        }
+        let ledger = Ledger { federation, store, ..Ledger::new() };
+        let scratch = Scratch::absent();
+        let search = ledger.search(&scratch);
+        let naive = Search::without_index(ledger.store.clone());
+        wait(&search, ledger.tip());
+        let revoked = Selection {
+            spent: Some(true),
+            labels: vec![Label::Kind(AssetKind::Statement), Label::Creation],
+            ..Selection::all(Rows::Outputs, ledger.tip())
+        };
+        for selection in [
+            Selection { most: 2, ..revoked.clone() },
+            Selection { most: 2, descending: true, ..revoked.clone() },
+            Selection { as_of: Height(ledger.tip().0 - 1), ..revoked.clone() },
+            Selection { heights: Height(3)..=Height(6), ..revoked.clone() },
+        ] {
+            assert_eq!(pages(&search, &selection), pages(&naive, &selection), "{selection:?}");
+        }
+        let page = search.select(&revoked).unwrap().found;
+        assert_eq!(page.rows.len(), 3);
+        page.explanation.examined
+    });
+    assert_eq!(examined, [6, 6], "three revocations and their statements");
+}
