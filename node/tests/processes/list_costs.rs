@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cairn_client::{
     Authority, ClassDefinition, Client, Create, Error, FreezeTarget, Height, PaymentError, Power,
-    RecallRequest, RegisterRules, Reversal, Sent, SigningKey, Split, Subject, TransactionId,
+    Query, RecallRequest, RegisterRules, Reversal, Sent, SigningKey, Split, Subject, TransactionId,
     Transfer, Update, keys,
     writes::{Change, RequestEnd, Step, WriteRequest},
 };
@@ -136,6 +136,32 @@ fn payments_and_refunds_share_requests_and_blocks() {
         });
         assert_eq!(ledger.client.balance(&office.public(), &asset).unwrap(), 2 * size as u64);
     });
+}
+
+#[test]
+fn the_escrows_of_one_asset_cost_no_request_for_those_of_others() {
+    let ledger = Ledger::start("list-escrows");
+    let Ledger { client, office, .. } = &ledger;
+    let until = cairn_base::clock::unix_ms() + 3_600_000;
+    let hold = |asset, count| {
+        let escrow =
+            |_| Transfer::of(asset).escrow(office.public(), keys::generate().public(), 1, until);
+        ledger.write(client, (0..count).map(escrow).map(Change::Transfer));
+    };
+    let (wanted, other) = (ledger.lot(3), ledger.lot(1000));
+    hold(wanted, 3);
+    client.freeze(&FreezeTarget::Asset(wanted), "mould", &[office]).unwrap();
+    let mut costs = Costs::new();
+    for count in [110, 600] {
+        hold(other, count);
+        let all =
+            client.escrows(&office.public(), Query::new()).items().collect::<Result<Vec<_>, _>>();
+        let mut expected = all.unwrap();
+        expected.retain(|escrow| escrow.asset_id == wanted);
+        let list = |client: &Client| client.escrows_of_asset(&office.public(), &wanted).unwrap();
+        assert_eq!(ledger.measure(&mut costs, "escrows", list), expected);
+    }
+    assert!(costs[1].1 <= costs[0].1 + 2, "{costs:?}");
 }
 
 #[test]

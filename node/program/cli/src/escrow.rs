@@ -246,9 +246,10 @@ fn list(
         Rows::new(context.output, &head),
         |Part { client, asset, .. }, rows| {
             asset.iter().try_for_each(|id| client.check_asset(id))?;
-            let mut escrows: Vec<OpenEscrow> =
-                when_indexed(|| client.library().escrows(&owner, Query::new()).items().collect())?;
-            escrows.retain(|escrow| asset.is_none_or(|id| id == escrow.asset_id));
+            let escrows: Vec<OpenEscrow> = when_indexed(|| match &asset {
+                Some(asset) => client.library().escrows_of_asset(&owner, asset),
+                None => client.library().escrows(&owner, Query::new()).items().collect(),
+            })?;
             let mut known = BTreeMap::new();
             let mut page = Vec::new();
             let has_registers = !escrows.is_empty() && has_registers(client.library())?;

@@ -1,7 +1,7 @@
 //! The present balances and open escrows of a key, also from validators that prune. Those keep no index of accounts,
 //! but list the unspent outputs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_api_types::{
     Output,
@@ -31,6 +31,35 @@ impl Client {
         let items =
             page.items.into_iter().map(|row| self.with_rules(owner, row)).collect::<Result<_>>()?;
         Ok(Page::new(as_of, items, page.next_cursor))
+    }
+
+    /// The open escrows of a key in one asset, the oldest first. They are among its escrows, and among its unspent
+    /// outputs of the asset. Both lists are read in turns, so the cost follows the shorter one.
+    pub fn escrows_of_asset(
+        &self,
+        party: &PublicKey,
+        asset: &TransactionId,
+    ) -> Result<Vec<OpenEscrow>> {
+        let mut outputs = self.outputs(Query::new().owner(party).asset(asset).spent(false));
+        let mut listed = Vec::new();
+        let mut unspent = Vec::new();
+        for page in self.escrows(party, Query::new()) {
+            let page = page?;
+            listed.extend(page.items.into_iter().filter(|escrow| escrow.asset_id == *asset));
+            // The rows of a certified list have one height. If the outputs fail, the escrows give the answer.
+            if page.next_cursor.is_some()
+                && !self.is_certified()
+                && let Some(Ok(page)) = outputs.next()
+            {
+                for output in &page.items {
+                    unspent.extend(escrow_in(output, self.amount_of(output)?));
+                }
+                if page.next_cursor.is_none() {
+                    return self.escrows_with_rules(&unspent);
+                }
+            }
+        }
+        Ok(listed)
     }
 
     /// A page of any list.
@@ -117,42 +146,38 @@ impl Client {
     ) -> Result<Page<T>> {
         let mut escrows = Vec::new();
         let as_of = self.visit_unspent(party, query.asset_id(), |output, amount| {
-            escrows.extend(output.escrow.as_ref().map(|escrow| {
-                let parties = [escrow.sender, escrow.receiver];
-                OpenEscrow::new(
-                    output.output,
-                    output.asset_id,
-                    output.home,
-                    amount,
-                    parties,
-                    escrow.until_ms,
-                )
-            }));
+            escrows.extend(escrow_in(output, amount));
         })?;
         let name =
             |row: &OpenEscrow| format!("{}.{}", row.output.transaction_id, row.output.output_index);
         let page = sorted_page(as_of, escrows, query, name);
-        let mut rules = BTreeMap::new();
         let mut items = Vec::new();
-        for mut escrow in page.items {
-            let OpenEscrow { asset_id, home, sender, receiver, .. } = escrow;
-            for key in [receiver, sender] {
-                let entry = match rules.get(&(asset_id, key)) {
-                    Some(entry) => *entry,
-                    None => self.with_rules(
-                        &key,
-                        Balance { asset_id, home, amounts: Amounts::default() },
-                    )?,
-                };
-                rules.insert((asset_id, key), entry);
-                escrow.decimals = entry.decimals;
-                escrow.expires_ms = entry.expires_ms;
-                escrow.frozen_by = entry.frozen_by.or(escrow.frozen_by);
-            }
+        for escrow in self.escrows_with_rules(&page.items)? {
             let item = serde_json::from_str(&json!(escrow).to_string());
             items.push(item.map_err(|error| Error::invalid(self.url(), Fault::Page(error)))?);
         }
         Ok(Page::new(as_of, items, page.next_cursor))
+    }
+
+    /// Adds the scale, and what stops the claim.
+    fn escrows_with_rules(&self, escrows: &[OpenEscrow]) -> Result<Vec<OpenEscrow>> {
+        let parties =
+            escrows.iter().flat_map(|it| [it.sender, it.receiver].map(|key| (it.asset_id, key)));
+        let parties = Vec::from_iter(BTreeSet::from_iter(parties));
+        let entries = self.read_each(&parties, |client, &(asset_id, key)| {
+            client.with_rules(&key, Balance { asset_id, home: None, amounts: Amounts::default() })
+        });
+        let entries = entries.into_iter().collect::<Result<Vec<_>>>()?;
+        let rules = BTreeMap::from_iter(parties.into_iter().zip(entries));
+        let complete = |mut escrow: OpenEscrow| {
+            let [sender, receiver] =
+                [escrow.sender, escrow.receiver].map(|key| &rules[&(escrow.asset_id, key)]);
+            escrow.decimals = sender.decimals;
+            escrow.expires_ms = sender.expires_ms;
+            escrow.frozen_by = sender.frozen_by.or(receiver.frozen_by);
+            escrow
+        };
+        Ok(escrows.iter().copied().map(complete).collect())
     }
 
     /// Calls `visit` for each unspent output with shares that lists a key, and returns the height of that list.
@@ -170,16 +195,29 @@ impl Client {
             for output in &page.items {
                 let terms = output.metadata.as_ref().and_then(|metadata| terms_in(metadata.get()));
                 if terms.is_none_or(|terms| terms.has_shares()) {
-                    let amount = output.amount.parse();
-                    visit(
-                        output,
-                        amount.map_err(|_| Error::invalid(self.url(), Fault::InvalidOutput))?,
-                    );
+                    visit(output, self.amount_of(output)?);
                 }
             }
         }
         Ok(as_of)
     }
+
+    fn amount_of(&self, output: &Output) -> Result<u64> {
+        output.amount.parse().map_err(|_| Error::invalid(self.url(), Fault::InvalidOutput))
+    }
+}
+
+fn escrow_in(output: &Output, amount: u64) -> Option<OpenEscrow> {
+    let escrow = output.escrow.as_ref()?;
+    let parties = [escrow.sender, escrow.receiver];
+    Some(OpenEscrow::new(
+        output.output,
+        output.asset_id,
+        output.home,
+        amount,
+        parties,
+        escrow.until_ms,
+    ))
 }
 
 /// The page of a query, from all rows of a list in the order of their names.
