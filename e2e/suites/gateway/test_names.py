@@ -117,6 +117,24 @@ class Names(WithLedger):
         for query, field in [("limit=0", "limit"), ("prefix=A", "prefix"), ("cursor=1", "cursor")]:
             self.assertEqual(api.ask("GET", f"accounts?{query}").problem[::2], (400, field))
 
+    def test_a_sum_takes_no_request_for_each_account(self) -> None:
+        api = self.serve(configure(self.stack))
+        asset = api.create("treasury", "1000")
+        for prefix, count in [("few:", 3), ("many:", 90)]:
+            payment = {"asset": asset, "from": "treasury", "amount": "2"}
+            writes = [{"transfer": payment | {"to": f"{prefix}{at}"}} for at in range(count)]
+            api.post("writes", {"atomic": False, "writes": writes})
+            before = metric(self.ledger.ports[0] + 2, "cairn_http_requests_total")
+            total = api.get(f"balances?prefix={prefix}")
+            self.assertEqual(total["items"], [{"asset_id": asset, "amount": str(2 * count)}])
+            self.assertLessEqual(metric(self.ledger.ports[0] + 2, "cairn_http_requests_total") - before, 20)
+
+    def test_a_sum_has_all_pages_of_an_account(self) -> None:
+        api = self.serve(configure(self.stack))
+        writes = [{"create_asset": {"issuer": "mint", "data": {"number": at}}} for at in range(120)]
+        api.post("writes", {"atomic": False, "writes": writes})
+        self.assertEqual([it["amount"] for it in api.get("balances")["items"]], ["1"] * 120)
+
     def test_a_grant_lists_sums_and_names_only_its_accounts(self) -> None:
         config = configure(self.stack, GRANTS)
         keys = [json.loads(run("key", "api", "--name", name, "-o", "json").stdout) for name in ("admin", "shop")]

@@ -253,6 +253,21 @@ pub(super) fn add_debt(extensions: &Extensions, transactions: usize) {
     }
 }
 
+/// Counts further work of an admitted request as another request. It waits for the tokens, and leaves a reserve, so that
+/// the work causes no refusal of the client's other requests.
+pub(super) async fn charge_further_request(extensions: &Extensions) {
+    let Some(AdmittedClient { access, address, identity }) = extensions.get::<AdmittedClient>()
+    else {
+        return;
+    };
+    while let Err(wait) = access.charge_request_to_address(*address, Rate::with_reserve) {
+        tokio::time::sleep(wait).await;
+    }
+    while let Err(wait) = access.charge_request_to_credential(identity, Rate::with_reserve) {
+        tokio::time::sleep(wait).await;
+    }
+}
+
 /// The key or token with which a request was admitted.
 pub(super) fn admitted_credential(extensions: &Extensions) -> Option<Credential> {
     match &extensions.get::<AdmittedClient>()?.identity {
@@ -355,7 +370,7 @@ impl Access {
         let address = self.client_address(request);
         request_log.set_address(address);
         if let Some(address) = address {
-            self.charge_request_to_address(address)?;
+            self.charge_request_to_address(address, |rate| rate).map_err(rate_limited)?;
         }
 
         // A stream's token is removed from the query even if a header has a credential too, because routes reject
@@ -370,7 +385,7 @@ impl Access {
         let credential = self.credential(request, fallback_credential)?;
         let identity = self.authenticate(credential.as_deref()).await?;
         request_log.set_client(&identity);
-        self.charge_request_to_credential(&identity)?;
+        self.charge_request_to_credential(&identity, |rate| rate).map_err(rate_limited)?;
         let path = request.uri().path().trim_end_matches('/');
         if !pages.is_some_and(|pages| pages.is_public(path)) {
             self.authorize(request, &identity, required_right(request.method(), path))?;
@@ -465,19 +480,25 @@ impl Access {
         })
     }
 
-    fn charge_request_to_address(&self, address: IpAddr) -> Result<(), ApiError> {
+    fn charge_request_to_address(
+        &self,
+        address: IpAddr,
+        adjusted: fn(Rate) -> Rate,
+    ) -> Result<(), Duration> {
         let Some(rate) = self.settings.address_rates.requests else { return Ok(()) };
         let network = client_network(address);
-        let now = self.uptime.elapsed();
-        self.buckets.requests_by_address.take(network, 1, rate, now).map_err(rate_limited)
+        self.buckets.requests_by_address.take(network, 1, adjusted(rate), self.uptime.elapsed())
     }
 
-    fn charge_request_to_credential(&self, identity: &ClientIdentity) -> Result<(), ApiError> {
+    fn charge_request_to_credential(
+        &self,
+        identity: &ClientIdentity,
+        adjusted: fn(Rate) -> Rate,
+    ) -> Result<(), Duration> {
         let rate = identity.own_rates().requests.or(self.settings.key_rates.requests);
         let Some(rate) = rate else { return Ok(()) };
         let Some(hash) = identity.credential_hash() else { return Ok(()) };
-        let now = self.uptime.elapsed();
-        self.buckets.requests_by_key.take(hash, 1, rate, now).map_err(rate_limited)
+        self.buckets.requests_by_key.take(hash, 1, adjusted(rate), self.uptime.elapsed())
     }
 }
 

@@ -361,8 +361,17 @@ impl Api {
         height: Height,
         read: impl FnOnce(&AccountsAt) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, ApiError> {
+        self.read_accounts_within(height, self.settings.height_timeout, read).await
+    }
+
+    async fn read_accounts_within<T: Send + 'static>(
+        &self,
+        height: Height,
+        timeout: Duration,
+        read: impl FnOnce(&AccountsAt) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, ApiError> {
         self.require_history()?;
-        let accounts = match self.accounts.at(height, self.settings.height_timeout).await {
+        let accounts = match self.accounts.at(height, timeout).await {
             Ok(accounts) => accounts,
             Err(NotIndexed::Behind(reached)) => {
                 return Err(ApiError::IndexBehind { wanted: height, reached });

@@ -282,28 +282,37 @@ impl Snapshot {
 
     /// Asks a validator, with its client, for what is not known yet.
     fn fetch(&self, validator: Validator, client: &Client, mut questions: Vec<Question>) {
-        questions.retain(|question| matches!(self.known(validator, question), Known::Nothing));
-        if questions.is_empty() {
-            return;
+        // An answer may end early, for example under a rate.
+        loop {
+            questions.retain(|question| matches!(self.known(validator, question), Known::Nothing));
+            if questions.is_empty() || !self.fetch_some(validator, client, &questions) {
+                return;
+            }
         }
+    }
+
+    /// Returns whether the validator has answered any read, also one of another thread.
+    fn fetch_some(&self, validator: Validator, client: &Client, questions: &[Question]) -> bool {
         // All items share a failure, so the request has the full timeout, however short that of one opinion is. A frozen
         // validator is left earlier all the same.
         let patient =
             validator.map(|at| self.client.only(at, self.client.0.limits.request_timeout));
         let asked = patient.as_ref().unwrap_or(client);
         asked.advance_to(client.seen_height());
-        let batch = self.client.ask_together(validator, asked, &questions);
+        let batch = self.client.ask_together(validator, asked, questions);
         let mut answers = lock(&self.answers);
         match batch.get().expect("the batch has ended") {
             Ok(responses) => {
                 for question in questions {
-                    if let Some(response) = responses.get(&question) {
-                        answers.keep(validator, question, response.as_ref());
+                    if let Some(response) = responses.get(question) {
+                        answers.keep(validator, question.clone(), response.as_ref());
                     }
                 }
+                !responses.is_empty()
             }
             Err(outage) => {
                 answers.failed.insert(validator, outage.as_ref().and_then(Error::for_other_calls));
+                false
             }
         }
     }
@@ -335,6 +344,7 @@ impl Question {
             ["v2", "outputs"] => query.contains("asset_id="),
             ["v1", "transactions", _]
             | ["v2", "assets" | "classes" | "records", _]
+            | ["v2", "accounts", _, "balances"]
             | ["v2", "assets", _, "standing" | "descendants"]
             | ["v2", "classes", _, "freezes"]
             | ["v2", "idempotency-keys", _, _] => true,
@@ -394,8 +404,12 @@ mod tests {
 
     #[test]
     fn the_reads_that_an_answer_leaves_out_are_asked_again() {
-        let (one, two) = (answers(1, 200), answers(2, 200));
-        read_two(vec![(200, &one), (200, &one), (200, &two), (200, &one)]);
+        let one = answers(1, 200);
+        let ids = Vec::from_iter(0..2 * PASSES_MAX);
+        let stub = Stub::start(vec![(200, one.as_str()); 1 + ids.len()]);
+        let read = |client: &Client, id: &usize| client.find(&format!("/api/v2/records/{id}"));
+        assert!(client_of(&[&stub]).read_each(&ids, read).iter().all(Result::is_ok));
+        assert!(stub.asked().iter().all(|it| it.starts_with("POST")), "{:?}", stub.asked());
     }
 
     #[test]

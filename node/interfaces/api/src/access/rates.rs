@@ -44,6 +44,11 @@ impl Rate {
         Self { burst: u32::MAX, ..self }
     }
 
+    /// The same rate, which leaves half of a full bucket to other requests.
+    pub(super) fn with_reserve(self) -> Self {
+        Self { burst: self.burst.div_ceil(2), ..self }
+    }
+
     /// Time to refill one token, in nanoseconds.
     fn interval_ns(self) -> u64 {
         (1_000_000_000 / u64::from(self.per_second.max(1))).max(1)

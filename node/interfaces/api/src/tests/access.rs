@@ -157,6 +157,30 @@ async fn rate_limits_count_each_key_and_each_transaction() {
 }
 
 #[tokio::test]
+async fn reads_in_bulk_keep_to_a_rate_make_progress_and_leave_tokens_for_other_requests() {
+    let file = KeyFile::new("bulk-rates");
+    let rates = Rates { requests: Some(Rate { per_second: 1, burst: 6 }), transactions: None };
+    let reader = format!("Bearer {}", file.reader);
+    let headers = [("authorization", reader.as_str()), ("content-type", "application/json")];
+    let reads = serde_json::json!({"reads": vec![serde_json::json!({"target": "/"}); 1000]});
+    for settings in [
+        AccessSettings { address_rates: rates, ..file.settings() },
+        AccessSettings { key_rates: rates, ..file.settings() },
+    ] {
+        let world = world(settings);
+        for _ in 0..2 {
+            let request = request(HERE, "POST", "/api/v2/reads", &headers);
+            let reply = ask(&world.router, request.map(|_| Body::from(reads.to_string()))).await;
+            assert_eq!(reply.status, StatusCode::OK, "{}", reply.text);
+            let answers = reply.json()["answers"].as_array().unwrap().len();
+            assert!((1..=60).contains(&answers), "{answers} answers");
+        }
+        let reply = ask(&world.router, request(HERE, "GET", "/api/v1/blocks/9", &headers)).await;
+        assert_eq!(reply.status, StatusCode::NOT_FOUND);
+    }
+}
+
+#[tokio::test]
 async fn cors_allows_only_listed_origins() {
     let listed = "https://app.example";
     let origins = Origins::Only(vec![listed.to_owned()]);

@@ -1,6 +1,6 @@
 //! Routes that read the index of accounts: balances, account statements, escrows, holders and supply.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::Uri, response::Response};
 use cairn_accounts::{AccountsAt, Listed, MovementRange, NotSummed, SumLimits};
@@ -86,10 +86,16 @@ pub(super) async fn balances(
     PathSegment(key): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(get_balances(&api, &key, &uri).await)
+    respond(get_balances(&api, &key, &uri, api.settings.height_timeout).await)
 }
 
-async fn get_balances(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError> {
+/// Waits for the index up to `timeout`.
+pub(super) async fn get_balances(
+    api: &Arc<Api>,
+    key: &str,
+    uri: &Uri,
+    timeout: Duration,
+) -> Result<Response, ApiError> {
     let known = ["asset_id", "class", "include", "limit", "cursor"];
     let mut request = AccountRequest::parse(api, uri, &known).await?;
     let with_holding = request.parameters.has_keyword("include", "holding")?;
@@ -98,7 +104,8 @@ async fn get_balances(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, 
     let class = request.check_class(api).await?;
     let as_of = request.cutoff.as_of;
 
-    let Listed { items: balances, next } = read_balances(api, &mut request, owner, asset).await?;
+    let Listed { items: balances, next } =
+        read_balances(api, &mut request, owner, asset, timeout).await?;
     let mut states = StateReader::for_request(api);
     let completing = api.read_blocking(move |query| {
         let read_row = |states: &mut StateReader, balance: &Balance| match &class {
@@ -125,6 +132,7 @@ async fn read_balances(
     request: &mut AccountRequest,
     owner: PublicKey,
     asset: Option<TransactionId>,
+    timeout: Duration,
 ) -> Result<Listed<Balance>, ApiError> {
     let limit = request.limit;
     if request.is_unindexed {
@@ -143,10 +151,13 @@ async fn read_balances(
         return Ok(page);
     }
     let from = request.from.unwrap_or(0);
-    let indexed = api.read_accounts(request.cutoff.as_of, move |accounts| match asset {
-        Some(asset) => Ok(Listed { items: vec![accounts.balance_row(&owner, asset)?], next: None }),
-        None => accounts.balances(&owner, from, limit),
-    });
+    let indexed =
+        api.read_accounts_within(request.cutoff.as_of, timeout, move |accounts| match asset {
+            Some(asset) => {
+                Ok(Listed { items: vec![accounts.balance_row(&owner, asset)?], next: None })
+            }
+            None => accounts.balances(&owner, from, limit),
+        });
     let behind = match indexed.await {
         Err(behind @ ApiError::IndexBehind { .. }) if request.from.is_none() => behind,
         page => return page,

@@ -13,23 +13,27 @@ use cairn_api_types::{
     Problem,
     bulk::{BULK_READS_MAX, BulkAnswer, BulkAnswers, BulkRead, BulkReads},
 };
-use cairn_base::clock::Stopwatch;
 use futures_util::{StreamExt as _, stream};
 
 use super::{
-    assets,
+    accounts, assets,
     classes::{self, parse_object, read_values_body},
     federation, idempotency, lineage,
     openapi::CommonFailures,
     parameters::QueryParameters,
     records, respond, select, standing,
 };
-use crate::{Api, ApiState, HEIGHT, PathSegment, error::ApiError, v1, with_height};
+use crate::{
+    Api, ApiState, HEIGHT, PathSegment, access::charge_further_request, error::ApiError, v1,
+    with_height,
+};
 
-/// An answer takes no further read once it has so many bytes, or has taken so long. So it costs about as much as a
-/// large page, and counts as one request.
+/// An answer takes no further read once it has so many bytes, or has taken so long.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// So many reads count as one request of a rate. They cost about as much as an ordinary page.
+const READS_PER_TOKEN: usize = 10;
 
 /// So many reads run at once, because each may wait for TiKV.
 const CONCURRENT_MAX: usize = 8;
@@ -57,6 +61,7 @@ pub(super) async fn many(State(api): ApiState, request: Request) -> Response {
 
 async fn read_in_bulk(api: Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(&api, request.uri(), &[]).await?;
+    let extensions = Arc::new(request.extensions().clone());
     let body = read_values_body(&api, request).await?;
     let BulkReads { reads } = parse_object(&body, "`reads`")?;
     if reads.len() > BULK_READS_MAX {
@@ -64,17 +69,30 @@ async fn read_in_bulk(api: Arc<Api>, request: Request) -> Result<Response, ApiEr
         return Err(ApiError::Value { name: "body", wanted });
     }
     let height = api.latest_height();
-    let began = Stopwatch::start();
-    let reading = stream::iter(reads).map(move |read| answer(Arc::clone(&api), read));
-    let mut reading = reading.buffered(CONCURRENT_MAX);
+    let deadline = tokio::time::sleep(ANSWER_WITHIN);
+    let admitted = stream::iter(reads.into_iter().enumerate()).then(move |(number, read)| {
+        let extensions = Arc::clone(&extensions);
+        async move {
+            if number > 0 && number.is_multiple_of(READS_PER_TOKEN) {
+                charge_further_request(&extensions).await;
+            }
+            read
+        }
+    });
+    let reading = admitted.map(move |read| answer(Arc::clone(&api), read));
+    let mut reading = reading.buffered(CONCURRENT_MAX).boxed();
+    // The first read has no deadline, so that every request makes progress.
+    let mut next = reading.next().await;
+    let mut further = reading.take_until(deadline).boxed();
     let mut answers = Vec::new();
     let mut bytes = 0;
-    while let Some(answer) = reading.next().await {
+    while let Some(answer) = next {
         bytes += answer.body.as_ref().map_or(0, |body| body.get().len());
         answers.push(answer);
-        if bytes >= ANSWER_BYTES_MAX || began.elapsed() >= ANSWER_WITHIN {
+        if bytes >= ANSWER_BYTES_MAX {
             break;
         }
+        next = further.next().await;
     }
     Ok(with_height(height, Json(BulkAnswers { answers })))
 }
@@ -113,6 +131,10 @@ async fn run_handler(api: Arc<Api>, read: BulkRead) -> Result<Response, ApiError
     Ok(match segments[..] {
         ["v1", "transactions", id] => v1::transaction(api, segment(id)).await,
         ["v2", "status"] => federation::status(api, uri, None).await,
+        // A wait for an index that is being built would end the answer after its first read.
+        ["v2", "accounts", key, "balances"] => {
+            accounts::get_balances(&api, key, &uri, Duration::ZERO).await?
+        }
         ["v2", "assets", id] if id != "count" => assets::one(api, segment(id), uri).await,
         ["v2", "assets", id, "standing"] => standing::of_asset(api, segment(id), uri).await,
         ["v2", "assets", id, "descendants"] => lineage::descendants(api, segment(id), uri).await,

@@ -296,6 +296,7 @@ async fn reads_in_bulk_get_the_answers_of_their_own_routes() {
         format!("/api/v2/records/{id}?revision=2"),
         format!("/api/v2/idempotency-keys/{}/{id}", public(1)),
         format!("/api/v2/outputs?asset_id={id}&spent=false"),
+        format!("/api/v2/accounts/{}/balances?asset_id={id}", public(1)),
     ];
     let read =
         async |reads: Value| world.post("/api/v2/reads", json!({"reads": reads}).to_string()).await;

@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, thread};
 
 use cairn_client::{
-    Decimals, ErrorCode, Query, TransactionId, api::accounts::BalanceEntry, directory::ListedName,
+    Decimals, ErrorCode, Page, Query, TransactionId,
+    api::{accounts::BalanceEntry, bulk::BULK_READS_MAX},
+    directory::ListedName,
 };
 use parking_lot::Mutex;
 
@@ -15,12 +17,15 @@ use crate::{
     reply::{Object, Reply},
 };
 
-/// The most accounts of a sum without pages. Each takes a request.
+/// The most accounts of a sum without pages.
 const ACCOUNTS_MAX: usize = 10_000;
 
 const ASSETS_MAX: usize = 10_000;
 
-/// So many accounts are read at once.
+/// The first pages of many accounts are in memory together, so they are short.
+const FIRST_PAGE_ROWS: u64 = 100;
+
+/// With shards, each account takes its own requests. So many accounts are read at once.
 const READERS: usize = 8;
 
 #[derive(Default)]
@@ -74,8 +79,23 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
 
 fn add_up(ledger: &Ledger, accounts: &[ListedName], query: &Query) -> Result<Sums, Rejection> {
     let sums = Sums::default();
+    if !ledger.has_shards() {
+        let short = query.clone().page_size(FIRST_PAGE_ROWS);
+        for part in accounts.chunks(BULK_READS_MAX) {
+            let pages = ledger.first().read_each(part, |client, account| {
+                client.balance_page(&account.key, short.clone())
+            });
+            for (account, page) in part.iter().zip(pages) {
+                add_account(ledger, account, query, page?, &sums)?;
+            }
+        }
+        return Ok(sums);
+    }
     let read = |part: &[ListedName]| {
-        part.iter().try_for_each(|account| add_account(ledger, account, query, &sums))
+        part.iter().try_for_each(|account| {
+            let page = ledger.balances(&account.key, query.clone())?;
+            add_account(ledger, account, query, page, &sums)
+        })
     };
     thread::scope(|scope| {
         let parts = accounts.chunks(accounts.len().div_ceil(READERS).max(1));
@@ -85,25 +105,26 @@ fn add_up(ledger: &Ledger, accounts: &[ListedName], query: &Query) -> Result<Sum
     Ok(sums)
 }
 
+/// Adds the first page of an account, and reads the others.
 fn add_account(
     ledger: &Ledger,
     account: &ListedName,
     query: &Query,
+    mut page: Page<BalanceEntry>,
     sums: &Sums,
 ) -> Result<(), Rejection> {
-    let mut next = Some(query.clone());
     // An honest validator has a new asset on each page.
     for _ in 0..ASSETS_MAX {
-        let Some(asked) = next else { return Ok(()) };
-        let page = ledger.balances(&account.key, asked)?;
-        let mut sums = sums.lock();
+        let mut locked = sums.lock();
         for entry in &page.items {
-            sums.entry(entry.balance.asset_id).or_default().add(entry);
+            locked.entry(entry.balance.asset_id).or_default().add(entry);
         }
-        if sums.len() > ASSETS_MAX {
+        if locked.len() > ASSETS_MAX {
             break;
         }
-        next = page.next_cursor.map(|cursor| query.clone().cursor(&cursor));
+        drop(locked);
+        let Some(cursor) = page.next_cursor else { return Ok(()) };
+        page = ledger.balances(&account.key, query.clone().cursor(&cursor))?;
     }
     let why = format!("is needed, because these accounts have more than {ASSETS_MAX} assets");
     Err(Rejection::at("asset", ErrorCode::ParamInvalid, &why))
