@@ -1,5 +1,6 @@
 // Freezes and handovers: statements that take the next number of a series.
 import type { Api } from './api.js'
+import { readAll } from './bulk.js'
 import { cautionsOfParts, warned } from './cautions.js'
 import { allOf } from './conditions.js'
 import { isOvertaken, PaymentError, unlessPruned } from './errors.js'
@@ -59,9 +60,14 @@ export async function withinReach(client: Reads, freeze: Freeze): Promise<Frozen
   return what
 }
 
-export function freezesOf(client: Reads, { class: name, about }: Frozen): Promise<Api['Freezes']> {
+export function freezesOf(client: Reads, what: Frozen): Promise<Api['Freezes']> {
+  const { path, query } = lastFreezeRead(what)
+  return currentIfAbsent(client, () => client.get(path, query))
+}
+
+function lastFreezeRead({ class: name, about }: Frozen) {
   const query = 'asset' in about ? { asset_id: about.asset } : { public_key: about.key }
-  return currentIfAbsent(client, () => client.get(route`classes/${name}/freezes`, query))
+  return { path: route`classes/${name}/freezes`, query }
 }
 
 /** Returns `undefined` if two validators say that nothing has to change. */
@@ -72,7 +78,7 @@ export async function prepareFreeze(client: Reads, what: Frozen, frozen: boolean
   const isFrozen = async (at: Reads) => (await freezesOf(at, what)).frozen
   if (last.frozen === frozen && (await agreed(client, 'the freeze', isFrozen)) === frozen) {
     const isOwn = frozen && 'asset' in what.about && !reason.includes(RECALL_NOTE)
-    if (!isOwn || !last.id || !(await unlessPruned(isOfRecall(client, last.id)))) return undefined
+    if (!isOwn || !last.id || !(await unlessPruned(client.transaction(last.id).then(isOfRecall)))) return undefined
     const why = 'the asset is frozen by the recall of another asset, whose end would also end this freeze'
     throw new PaymentError(`${why}: unfreeze it, and freeze it again`, { code: 'FROZEN' })
   }
@@ -85,8 +91,7 @@ function termsAfter(last: Api['Freezes'], what: Frozen, frozen: boolean): Terms 
   return { about: what.about, freeze: { class: what.class, number, frozen } }
 }
 
-export async function isOfRecall(client: Reads, freeze: string): Promise<boolean> {
-  const { fields } = await client.transaction(freeze)
+export function isOfRecall({ fields }: Signed): boolean {
   return String(Object(fields.asset?.data).reason).includes(RECALL_NOTE)
 }
 
@@ -111,8 +116,8 @@ export async function setAllFrozen(client: Reads, all: Frozen[], frozen: boolean
   await client.currentHeight()
   const alone: Frozen[] = []
   const listed: { what: Frozen; signed: Signed }[] = []
-  for (const what of all) {
-    const last = await freezesOf(client, what)
+  for (const [at, last] of (await readAll<Api['Freezes']>(client, all.map(lastFreezeRead))).entries()) {
+    const what = all[at] as Frozen
     const prepared = last.frozen !== frozen && (await statement(client, data, termsAfter(last, what, frozen), keys))
     if (prepared) listed.push({ what, signed: (await prepared.sign(...signers)).signed() })
     else alone.push(what)

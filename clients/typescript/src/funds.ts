@@ -67,7 +67,9 @@ export class Funds {
     if (this.#lost.size > 0) await sleep(CONFLICT_PAUSE_MS * Math.random(), client.http.signal)
     let own: Unspent[] = []
     const height = Math.max(...payments.map((it) => it.height))
-    for await ({ own } of holdings(client, this.asset, this.keys, height)) if (sum(own.filter(isFree)) >= total) break
+    // After a conflict it chooses among more outputs than the shared read lists.
+    const pages = holdings(client, this.asset, this.keys, height, this.#lost.size > 0 ? undefined : total)
+    for await ({ own } of pages) if (sum(own.filter(isFree)) >= total) break
     const listed = listedOf(client.http)
     const ordered = this.#lost.size > 0 ? this.#leastContendedFirst(own, listed) : own
     this.#available = [...ordered.filter(isFree), ...ordered.filter((it) => !isFree(it))]

@@ -1,5 +1,6 @@
 // Reads the outputs that some keys can spend.
 import type { Api } from './api.js'
+import { fundsOf, type Listed } from './bulk.js'
 import { canSpend, conditionOf, keysOf } from './conditions.js'
 import { InvalidAnswer, unlessPruned, unlessStoreUnavailable } from './errors.js'
 import { isSameShare } from './idempotency.js'
@@ -19,8 +20,13 @@ export interface Held {
   shared: Unspent[]
 }
 
-/** After each page, all outputs so far. The caller stops when it has enough. */
-export async function* holdings(client: Reads, asset_id: string, keys: PublicKey[], min_height = 0) {
+/**
+ * After each page, all outputs so far. The caller stops when it has enough. With an amount, it first gets the outputs
+ * for that, from a read that other payers share.
+ */
+export async function* holdings(client: Reads, asset_id: string, keys: PublicKey[], min_height = 0, amount?: bigint) {
+  if (amount && keys.length === 1 && min_height === 0)
+    yield { own: await fundsOf(client.http, keys[0] as PublicKey, asset_id, amount), shared: [] }
   const held: Held = { own: [], shared: [] }
   const seen = new Set<string>()
   for (const public_key of keys) {
@@ -44,9 +50,10 @@ export async function* holdings(client: Reads, asset_id: string, keys: PublicKey
 }
 
 /** Compares listed outputs with their transactions, so that no validator can redirect the change. */
-export async function confirm(client: Reads, asset: string, listed: Unspent[]): Promise<Made[]> {
+export async function confirm(client: Reads, asset: string, listed: Listed[]): Promise<Made[]> {
   const outputs = listed.map((it) => it.output)
-  const made = await unlessStoreUnavailable(unlessPruned(madeOutputs(client, asset, outputs)))
+  const makers = listed.flatMap((it) => it.maker ?? [])
+  const made = await unlessStoreUnavailable(unlessPruned(madeOutputs(client, asset, outputs, makers)))
   if (!made) return listed.map((it) => ({ ...it, terms: {}, isUnproven: true }))
   const other = made.find((it, at) => !isSameShare(it, listed[at]) || !isFree(it.terms, it.output))
   if (other)

@@ -187,7 +187,8 @@ export class Payment {
     }
     if (amount) {
       let all: Unspent[] = []
-      for await (const { own } of holdings(client, asset, keys, this.height)) {
+      // Equal calls for a member of a group must choose alike, whichever routes their validators have.
+      for await (const { own } of holdings(client, asset, keys, this.height, isDraft ? amount : undefined)) {
         all = own
         const free = own.filter((it) => !isDrafted(client.http, it))
         const chosen = select(this.height > 0 ? rotated(free) : free, amount, room)

@@ -525,8 +525,13 @@ export function unproven({ output }: Made): PaymentError {
   return new PaymentError(message, { code: 'UNPROVEN_OUTPUT' })
 }
 
-export async function madeOutputs(client: Reads, asset: string, outputs: readonly OutputReference[]) {
-  const makers = new Map<string, Signed>()
+export async function madeOutputs(
+  client: Reads,
+  asset: string,
+  outputs: readonly OutputReference[],
+  known: readonly Signed[] = [],
+) {
+  const makers = new Map(known.map((it) => [it.id, it]))
   const found: Made[] = []
   for (const { transaction_id: id, output_index } of outputs) {
     const maker = makers.get(id) ?? (await client.transaction(id))

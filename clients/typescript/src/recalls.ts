@@ -1,11 +1,14 @@
 // The recall of a lot: a freeze of it, and of all that was made from it.
 import type { Api } from './api.js'
+import { readAll, transactions } from './bulk.js'
 import { PaymentError } from './errors.js'
 import { type Frozen, frozenOf, isOfRecall, RECALL_NOTE, setAllFrozen } from './freezes.js'
+import { route } from './http.js'
 import { publicKeys, type Signer } from './keys.js'
 import { checkOnlyShard } from './links.js'
 import { checkOptions } from './options.js'
 import type { Reads } from './reads.js'
+import type { Standing } from './registers.js'
 import type { Sent } from './sending.js'
 
 /** How often a recall looks for parts that were made while it froze the others. */
@@ -27,12 +30,14 @@ export interface Recalled {
 
 export async function recall(client: Reads, given: Recall, signers: Signer[]): Promise<Recalled> {
   const sent = await setRoot(client, given, true, signers)
-  const targetFor = targetsOf(client, signers)
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
     const result: Recalled = { frozen: [], unreached: [], sent }
     const due: Frozen[] = []
-    for (const relative of await currentDescendants(client, given.asset)) {
-      const target = !relative.state.frozen_by && (await targetFor(relative))
+    const relatives = await currentDescendants(client, given.asset)
+    const unfrozen = relatives.filter(({ state }) => !state.frozen_by)
+    const targets = await freezable(client, unfrozen, signers)
+    for (const relative of relatives) {
+      const target = targets.get(relative.asset.id)
       if (target) due.push(target)
       else if (relative.state.frozen_by) result.frozen.push(relative.asset.id)
       else if (relative.holders.length > 0) result.unreached.push(relative.asset.id)
@@ -52,13 +57,10 @@ export async function endRecall(client: Reads, given: Recall, signers: Signer[])
   }
   const result: Recalled = { frozen: [], unreached: [], sent: await setRoot(client, given, false, signers) }
   const frozen = (await currentDescendants(client, given.asset)).filter(({ state }) => state.frozen_by)
-  const recalled = new Map<string, Frozen>()
-  const targetFor = targetsOf(client, signers)
-  for (const relative of frozen) {
-    const isRecalled = await isOfRecall(client, String(relative.state.frozen_by))
-    const target = isRecalled && (await targetFor(relative))
-    if (target) recalled.set(relative.asset.id, target)
-  }
+  const freezes = frozen.map(({ state }) => String(state.frozen_by))
+  const areOfRecalls = (await transactions(client, freezes)).map(isOfRecall)
+  const ofRecalls = frozen.filter((_, at) => areOfRecalls[at])
+  const recalled = await freezable(client, ofRecalls, signers)
   const due: Frozen[] = []
   for (const { asset, state } of frozen) {
     const isClean =
@@ -85,23 +87,26 @@ async function currentDescendants(client: Reads, asset: string): Promise<Api['Re
   return client.descendants(asset, { limit: 1000 }).toArray()
 }
 
-/**
- * Gives `undefined` for an asset that these keys may not freeze. The version of its class decides that, unless it is a
- * record.
- */
-function targetsOf(client: Reads, signers: Signer[]) {
-  const ofVersions = new Map<string, boolean>()
-  return async ({ asset }: Api['Relative']): Promise<Frozen | undefined> => {
-    if (!asset.class) return undefined
-    const version = `${asset.class.name} ${asset.class.version}`
-    let mayFreeze = ofVersions.get(version)
-    if (mayFreeze === undefined) {
-      const { authority, rules } = await client.standing(asset.id)
-      const signing = authority?.keys.filter((key) => publicKeys(signers).includes(key)).length ?? 0
-      mayFreeze =
-        !!authority?.may.includes('freeze') && signing > 0 && signing >= (authority.threshold ?? authority.keys.length)
-      if (!rules.records) ofVersions.set(version, mayFreeze)
-    }
-    return mayFreeze ? { class: asset.class.name, about: { asset: asset.id } } : undefined
-  }
+/** By id, those that these keys may freeze. The version of its class decides that for an asset, unless it is a record. */
+async function freezable(client: Reads, relatives: Api['Relative'][], signers: Signer[]): Promise<Map<string, Frozen>> {
+  const assets = relatives.flatMap(({ asset: { id, class: of } }) =>
+    of ? [{ id, name: of.name, version: `${of.name} ${of.version}` }] : [],
+  )
+  const samples = new Map(assets.map((it) => [it.version, it.id]))
+  const ofSamples = await standings(client, [...samples.values()])
+  const ofVersion = (version: string) => ofSamples.get(samples.get(version) as string) as Standing
+  const records = assets.filter((it) => ofVersion(it.version).rules.records && !ofSamples.has(it.id)).map((it) => it.id)
+  const ofRecords = await standings(client, records)
+  const reached = assets.filter((it) => mayFreeze(signers, ofRecords.get(it.id) ?? ofVersion(it.version)))
+  return new Map(reached.map(({ id, name }) => [id, { class: name, about: { asset: id } }]))
+}
+
+async function standings(client: Reads, ids: string[]): Promise<Map<string, Standing>> {
+  const reads = ids.map((id) => ({ path: route`assets/${id}/standing` }))
+  return new Map((await readAll<Standing>(client, reads)).map((it, at) => [ids[at] as string, it]))
+}
+
+function mayFreeze(signers: Signer[], { authority }: Standing): boolean {
+  const signing = authority?.keys.filter((key) => publicKeys(signers).includes(key)).length ?? 0
+  return !!authority?.may.includes('freeze') && signing > 0 && signing >= (authority.threshold ?? authority.keys.length)
 }

@@ -35,7 +35,7 @@ function paying({ key, asset }, { write, roots = urls.slice(0, 1), signer = key 
 test('a further payment is one request, and a lookup if it has a key', async () => {
   const { pay, requests } = paying(await account(100n))
   await pay()
-  assert.deepEqual(requests.splice(0), ['status', 'outputs', 'transactions', 1])
+  assert.deepEqual(requests.splice(0), ['status', 'funds', 1])
   await pay()
   await pay({ idempotencyKey: 'a' })
   const { id } = await pay({ idempotencyKey: 'b' })

@@ -40,7 +40,7 @@ test('a false output, and the receipt of another transaction, are noticed', asyn
   const [{ key, asset }, other] = await Promise.all([account(10n), account(1n)])
   const liar = through(async ({ url, response }) => {
     if (url.includes('/receipt')) return fetch(url.replace(asset, other.asset))
-    return url.includes('/outputs') ? new Response((await response.text()).replace('"10"', '"9"'), response) : undefined
+    return url.includes('/funds') ? new Response((await response.text()).replace('"10"', '"9"'), response) : undefined
   })
   await assert.rejects(new Wallet(liar, key).transfer({ asset, to: newOwner(), amount: 1n }), { name: 'InvalidAnswer' })
   await assert.rejects(liar.verify(asset, new Trust(genesis)), { name: 'InvalidAnswer' })

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import cast
 from urllib.parse import quote
 
-from . import cautions, models, reads
+from . import bulk, cautions, models, reads
 from .addresses import public_key
 from .canonical import is_id
 from .creation import sign_and_send
@@ -21,7 +21,7 @@ from .sending import CONFLICTS, Failure, Sent, Submission, send_chain, sign
 from .session import Session, with_query
 from .standing import standing
 from .statements import numbered
-from .transaction import Prepared
+from .transaction import Parsed, Prepared
 
 # The beginning of the note that follows the reason in the freeze of a descendant.
 RECALL_NOTE = " [recall of "
@@ -35,6 +35,12 @@ class Subject:
     asset: str | None
     key: str | None
     is_on_one_shard: bool = False
+
+    @property
+    def path(self) -> str:
+        """The route of its last freeze."""
+        query = {"asset_id": self.asset, "public_key": self.key}
+        return with_query(f"classes/{quote(self.class_, '')}/freezes", query)
 
 
 def freeze(
@@ -91,9 +97,7 @@ def subject_of(session: Session, target: str, owner: str | None, *, is_read: boo
 
 
 def freezes_of(session: Session, subject: Subject) -> Flow[models.Freezes]:
-    query = {"asset_id": subject.asset, "public_key": subject.key}
-    path = with_query(f"classes/{quote(subject.class_, '')}/freezes", query)
-    return cast(models.Freezes, (yield from reads.current_if_absent(session, path)))
+    return cast(models.Freezes, (yield from reads.current_if_absent(session, subject.path)))
 
 
 def set_frozen(
@@ -114,8 +118,8 @@ def set_all_frozen(
     signers = [it.public for it in keys]
     signed: dict[Submission, Subject] = {}
     alone = []
-    for subject in subjects:
-        last = yield from freezes_of(session, subject)
+    found = yield from bulk.read_all(session, [it.path for it in subjects])
+    for subject, last in zip(subjects, cast(list[models.Freezes], found)):
         with answer_of(session.url):
             number = None if last["frozen"] == frozen else _next_number(last, frozen)
         if number is None:
@@ -139,13 +143,13 @@ def set_all_frozen(
     return committed
 
 
-def is_of_a_recall(session: Session, freeze: str) -> Flow[bool]:
-    return RECALL_NOTE in str(((yield from reads.transaction(session, freeze)).data or {}).get("reason"))
+def is_of_a_recall(freeze: Parsed) -> bool:
+    return RECALL_NOTE in str((freeze.data or {}).get("reason"))
 
 
 def _check_outlasts_recalls(session: Session, asset: str, freeze: str) -> Flow[None]:
     with suppress(Pruned):
-        if (yield from is_of_a_recall(session, freeze)):
+        if is_of_a_recall((yield from reads.transaction(session, freeze))):
             why = "is frozen by the recall of another asset, whose end would also end this freeze"
             raise PaymentError(f"{asset} {why}: unfreeze it, and freeze it again", "FROZEN")
 

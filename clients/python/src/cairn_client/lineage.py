@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from . import models, reads
-from .canonical import checked_id
+from . import bulk, models, reads
+from .canonical import Json, checked_id
 from .effects import Flow, Items
 from .errors import PaymentError
 from .freezing import RECALL_NOTE, Subject, is_of_a_recall, set_all_frozen, subject_of
@@ -13,7 +13,6 @@ from .links import check_only_shard
 from .response import answer_of
 from .sending import Sent
 from .session import Session
-from .standing import standing
 
 # How often a recall looks for parts that were made while it froze the others.
 _ROUNDS_MAX = 10
@@ -41,14 +40,16 @@ def ancestors(session: Session, /, asset: str, **query: object) -> Items[models.
 def recall(session: Session, asset: str, key: Signer, *more: Signer, reason: str) -> Flow[Recall]:
     """Freeze an asset and all that was made from it. After an error, the same call completes the recall."""
     keys = [key, *more]
-    powers = _Powers(session, keys)
     sent = yield from _set_root(session, asset, True, reason, keys)
     for _ in range(_ROUNDS_MAX):
         result, due = Recall(sent=sent), []
-        for relative in (yield from _current_descendants(session, asset)):
+        relatives = yield from _current_descendants(session, asset)
+        unfrozen = [it for it in relatives if not it["state"].get("frozen_by")]
+        freezable = yield from _freezable(session, unfrozen, keys)
+        for relative in relatives:
             if relative["state"].get("frozen_by"):
                 result.frozen.append(relative["asset"]["id"])
-            elif subject := (yield from powers.subject_of(relative)):
+            elif subject := freezable.get(relative["asset"]["id"]):
                 due.append(subject)
             elif relative["holders"]:
                 result.unreached.append(relative["asset"]["id"])
@@ -64,7 +65,6 @@ def end_recall(session: Session, asset: str, key: Signer, *more: Signer, reason:
     One stays frozen if it was frozen by itself, or was also made from another frozen or withdrawn asset.
     """
     keys = [key, *more]
-    powers = _Powers(session, keys)
     yield from session.current_height()
     for parent in (yield from reads.asset(session, asset)).get("state", {}).get("frozen_parents", ()):
         remedy = "end that freeze first, or unfreeze each asset by itself"
@@ -73,11 +73,9 @@ def end_recall(session: Session, asset: str, key: Signer, *more: Signer, reason:
         )
     result = Recall(sent=(yield from _set_root(session, asset, False, reason, keys)))
     frozen = [it for it in (yield from _current_descendants(session, asset)) if it["state"].get("frozen_by")]
-    recalled: dict[str, Subject] = {}
-    for relative in frozen:
-        is_of_recall = yield from is_of_a_recall(session, relative["state"]["frozen_by"])
-        if is_of_recall and (subject := (yield from powers.subject_of(relative))):
-            recalled[relative["asset"]["id"]] = subject
+    freezes = yield from bulk.transactions(session, [it["state"]["frozen_by"] for it in frozen])
+    of_recalls = [it for it, freeze in zip(frozen, freezes) if is_of_a_recall(freeze)]
+    recalled = yield from _freezable(session, of_recalls, keys)
     due = []
     for relative in frozen:
         id, state = relative["asset"]["id"], relative["state"]
@@ -110,29 +108,32 @@ def _current_descendants(session: Session, asset: str) -> Flow[list[models.Relat
             return rows
 
 
-@dataclass
-class _Powers:
-    """What some keys may freeze. The version of its class decides that for an asset, unless it is a record."""
+def _freezable(
+    session: Session, relatives: Sequence[models.Relative], keys: Sequence[Signer]
+) -> Flow[dict[str, Subject]]:
+    """By id, those that these keys may freeze. The version of its class decides that for an asset, unless it is a record."""
+    versions = {
+        it["asset"]["id"]: (class_["name"], class_["version"])
+        for it in relatives
+        if (class_ := it["asset"]["class"])
+    }
+    samples = {version: id for id, version in versions.items()}
+    of_samples = yield from _standings(session, list(samples.values()))
+    with answer_of(session.url):
+        now = {id: of_samples[samples[version]] for id, version in versions.items()}
+        records = [id for id, it in now.items() if it.get("rules", {}).get("records")]
+        now |= yield from _standings(session, [id for id in records if id not in of_samples])
+        return {id: Subject(versions[id][0], id, None) for id, it in now.items() if _may_freeze(keys, it)}
 
-    session: Session
-    keys: Sequence[Signer]
-    of_versions: dict[tuple[str, int], bool] = field(default_factory=dict)
 
-    def subject_of(self, relative: models.Relative) -> Flow[Subject | None]:
-        """`None` unless these keys may freeze it."""
-        if not (class_ := relative["asset"]["class"]):
-            return None
-        id, version = relative["asset"]["id"], (class_["name"], class_["version"])
-        if (may_freeze := self.of_versions.get(version)) is None:
-            now = yield from standing(self.session, id)
-            may_freeze = self._suffice_for(now)
-            if not now["rules"].get("records"):
-                self.of_versions[version] = may_freeze
-        return Subject(class_["name"], id, None) if may_freeze else None
+def _standings(session: Session, ids: Sequence[str]) -> Flow[dict[str, Json]]:
+    found = yield from bulk.read_all(session, [f"assets/{checked_id(it)}/standing" for it in ids])
+    return dict(zip(ids, found))
 
-    def _suffice_for(self, now: models.Standing) -> bool:
-        authority = now["authority"]
-        if not authority or "freeze" not in authority["may"]:
-            return False
-        signers = {it.public for it in self.keys} & set(authority["keys"])
-        return bool(signers) and len(signers) >= (authority.get("threshold") or len(authority["keys"]))
+
+def _may_freeze(keys: Sequence[Signer], standing: Json) -> bool:
+    authority = standing.get("authority")
+    if not authority or "freeze" not in authority["may"]:
+        return False
+    signers = {it.public for it in keys} & set(authority["keys"])
+    return bool(signers) and len(signers) >= (authority.get("threshold") or len(authority["keys"]))

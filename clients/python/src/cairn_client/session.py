@@ -24,6 +24,7 @@ from .transaction import OutputReference, Parsed
 from .verifier import Expected, Trust
 
 if TYPE_CHECKING:
+    from .bulk import WantedFunds
     from .chains import Payer
     from .demands import Version
     from .idempotency import Lookup
@@ -122,6 +123,7 @@ class Session:
         self.shared = SharedReads()
         self.writes: Queue[Write] = Queue(_WRITES_MAX)
         self.lookups: Queue[Lookup] = Queue()
+        self.funds: Queue[WantedFunds] = Queue()
         self.payers: Registry[Payer] = Registry(_PAYERS_MAX)
         self._lock = Lock()
         for it in (

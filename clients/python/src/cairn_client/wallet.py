@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from . import reads
+from . import bulk, reads
 from .canonical import Json
 from .conditions import Condition, can_spend, condition_of, keys_of
 from .effects import Flow
@@ -131,7 +131,10 @@ class Wallet:
             free = [it for it in own if not (self.reserves and it.output in self.session.taken)]
             return amount is not None and total(self.fitting(free)) >= amount
 
-        return self._listed(is_enough, _FIRST_PAGE if amount else _PAGE)
+        # Equal calls for a member of a group must choose alike, whichever routes their validators have.
+        if amount and self.reserves and (funds := (yield from self._funds(amount, is_enough))):
+            return funds
+        return (yield from self._listed(is_enough, _FIRST_PAGE if amount else _PAGE))
 
     def own_outputs(self, amounts: list[int], *, wants_choice: bool) -> Flow[list[Unspent]]:
         """The outputs that list no other key. It may stop when they cover these payments."""
@@ -140,8 +143,21 @@ class Wallet:
             largest = sorted(own, key=lambda it: -it.amount)
             return total(own) >= sum(amounts) and total(self.fitting(largest)) >= max(amounts)
 
+        if not wants_choice and (funds := (yield from self._funds(sum(amounts), is_enough))):
+            return funds
         held = yield from self._listed(is_enough, _PAGE if wants_choice else _FIRST_PAGE)
         return list(filter(self._is_own, held))
+
+    def _funds(self, amount: int, is_enough: Callable[[list[Unspent]], bool]) -> Flow[list[Unspent]]:
+        """The first outputs, from a read that other payers share. None if it takes the whole list."""
+        if len(self.keys) > 1:
+            return []
+        funds = yield from bulk.funds_of(self.session, self.keys[0], self.asset, amount)
+        if not is_enough([it for it in funds.outputs if it.output not in self.session.taken]):
+            return []
+        ids = {it.output.transaction_id for it in funds.outputs}
+        self._makers.update({id: funds.makers[id] for id in ids if id in funds.makers})
+        return funds.outputs
 
     def _listed(self, is_enough: Callable[[list[Unspent]], bool], limit: int) -> Flow[list[Unspent]]:
         held: dict[OutputReference, Unspent] = {}
