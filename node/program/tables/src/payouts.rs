@@ -1,5 +1,5 @@
-//! What a table of payments needs beyond an import. Any column or title may change the meaning of a row, so each must
-//! be used or named as ignored.
+//! What a table of payments needs beyond an import. Any column may change the meaning of a row, so each must be used
+//! or named as ignored.
 
 mod units;
 
@@ -12,7 +12,7 @@ use super::{
     currencies,
     json::Json,
     numbers::{Decimal, rare_number},
-    options::{Hidden, Options, named_rows, quoted, row_list},
+    options::{Hidden, Options, named_rows, quoted},
     sheet::{Grid, Table},
     values::nested,
 };
@@ -29,6 +29,8 @@ pub struct Payout {
     pub identifiers: Vec<(String, Vec<(u64, String)>)>,
     /// For each row, the numbers in its other columns, which may have been the amount. They have a point for decimals.
     pub numbers: BTreeMap<u64, Vec<String>>,
+    /// Whether a reference may be a date whose day and month an earlier run has read in the other order.
+    pub orders_dates: bool,
     /// How many rows `--only` leaves out.
     pub unchosen: usize,
     /// The rows of a batch that any flag leaves out.
@@ -104,10 +106,15 @@ pub(super) fn survey(
             identifiers.push((name, filled));
         }
     }
-    doubts.extend(title_doubt(table, options));
     doubts.extend(unused_doubts(&unused));
     let mut payout = Payout { unchosen: count - table.grid.rows.len(), ..Payout::default() };
     let column = |name: &Option<String>| find(name.as_ref()?);
+    let begins_with_year =
+        |text: &str| text.trim_start().get(..4).is_some_and(|it| it.parse::<u16>().is_ok());
+    payout.orders_dates = !options.date.is_empty()
+        || column(&options.reference).is_some_and(|at| {
+            table.grid.rows.iter().any(|row| !begins_with_year(row.cell(at).shown()))
+        });
     if let (Some(owner), Some(amount)) = (column(&options.owner), column(&options.amount))
         && options.batch.is_some()
         && !left_out.is_empty()
@@ -122,20 +129,6 @@ pub(super) fn survey(
         payout.money = table.grid.rows.iter().map(|row| (row.number, money(row))).collect();
     }
     Ok(Payout { units, identifiers, numbers, ..payout })
-}
-
-/// A title may say in any words that the amounts are cents or thousands.
-fn title_doubt(table: &Table, options: &Options) -> Option<String> {
-    let unread = table.title.iter().filter(|(row, _)| !options.skips(*row));
-    let (rows, texts): (Vec<u64>, Vec<String>) = unread.cloned().unzip();
-    (!rows.is_empty()).then(|| {
-        format!(
-            "{}: the title {:?} may change what the amounts mean, as a unit does: --skip {} pays them as they are",
-            named_rows(&rows),
-            texts.join(" "),
-            row_list(&rows)
-        )
-    })
 }
 
 /// One message for each column that no flag names, with its values. The last ends with the flags that ignore them all.

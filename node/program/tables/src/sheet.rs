@@ -68,8 +68,8 @@ pub(super) struct Merge {
 pub(super) struct Table {
     /// The row that names the columns.
     pub(super) head: Option<u64>,
-    /// The rows above that one, each with its number and its text.
-    pub(super) title: Vec<(u64, String)>,
+    /// The text above that row.
+    pub(super) title: String,
     /// The name of each column, which may be empty.
     pub(super) names: Vec<String>,
     /// The columns whose names are formulas without results.
@@ -145,8 +145,8 @@ impl Table {
         let rows = grid.rows.split_off(head.map_or(0, |head| head + 1));
         let mut above = std::mem::replace(&mut grid.rows, rows);
         let head = above.pop();
-        let text = |row: &Row| Vec::from_iter(row.filled().map(|(_, cell)| cell.shown())).join(" ");
-        let title = above.iter().map(|row| (row.number, text(row))).collect();
+        let title = above.iter().flat_map(Row::filled).map(|(_, cell)| cell.shown());
+        let title = Vec::from_iter(title).join(" ");
         let mut names = Vec::new();
         let mut lost_names = Vec::new();
         for (at, cell) in head.iter().flat_map(Row::filled) {

@@ -5,6 +5,7 @@ use crate::{
     cells::{Cell, Origin},
     columns::position,
     currencies::{self, codes},
+    days::names::month,
     names::{lists, words},
     options::{Options, quoted},
     sheet::Table,
@@ -18,6 +19,14 @@ const OF_AMOUNTS: &str = "unit of amount";
 const PLAIN_WORDS: &str = "amount amt sum total value net gross due pay payable payment payout transfer salary wage \
     wages bonus fee refund price shares quantity column to in of the betrag summe wert netto brutto lohn gehalt \
     auszahlung zahlbetrag montant importe importo valor bedrag kwota belopp en em à payer";
+
+/// In a title, the word after one of these counts as a unit.
+const BEFORE_UNITS: &str = "in en em currency währung devise moneda valuta";
+
+/// So does the word after one of these and a colon or a verb: `Amounts: cents`, `Amounts are cents`.
+const AMOUNTS: &str =
+    "amount amounts betrag beträge betraege montant montants importe importes bedrag bedragen";
+const VERBS: &str = "are is sind ist sont est son es zijn";
 
 /// A column with the currency, the asset or the unit of each amount.
 pub struct UnitColumn {
@@ -84,8 +93,7 @@ pub(super) fn add_column_for_amounts(table: &mut Table, options: &Options) -> Op
     let at = position(table, options.amount.as_ref()?).ok()?;
     let is_number = options.number.iter().any(|name| position(table, name) == Ok(at));
     let mut common = units_in_heading(&table.names[at]);
-    let title = table.title.iter().flat_map(|(_, text)| tokens(text));
-    common.extend(title.filter(|token| is_currency(token)).map(str::to_owned));
+    common.extend(units_in_title(&table.title));
     let added = table.names.len();
     let mut is_needed = options.field.contains(&format!("{OF_AMOUNTS}="));
     for row in &mut table.grid.rows {
@@ -118,4 +126,25 @@ fn units_in_heading(heading: &str) -> Vec<String> {
             && words(token).iter().all(|word| lists(PLAIN_WORDS, word))
     };
     tokens(heading).filter(|token| !is_plain(token)).map(str::to_owned).collect()
+}
+
+/// `JPY` of `Wages (JPY)`, and `thousands` of `Wages in thousands`. A month or a year is no unit.
+fn units_in_title(title: &str) -> Vec<String> {
+    let mut units = Vec::new();
+    let mut before = String::new();
+    let lower_title = title.to_lowercase();
+    let mut describes_amounts = false;
+    for token in tokens(title) {
+        let lower = token.to_lowercase();
+        let is_time = month(&lower).is_some() || matches!(token.parse(), Ok(1900..2200_u32));
+        let is_plain = lists(PLAIN_WORDS, &lower);
+        let may_be_unit = lists(BEFORE_UNITS, &before) || (describes_amounts && !is_plain);
+        if is_currency(token) || (may_be_unit && !is_time) {
+            units.push(token.to_owned());
+        }
+        describes_amounts = (lists(AMOUNTS, &before) && lists(VERBS, &lower))
+            || (lists(AMOUNTS, &lower) && lower_title.contains(&format!("{lower}:")));
+        before = lower;
+    }
+    units
 }

@@ -170,7 +170,7 @@ impl Review {
         if request.is_batch {
             batch::mark_paid(&mut review.payments, &plan.payout, request, ledger, faults)?;
         } else {
-            references::mark_paid(&mut review, request, ledger, faults)?;
+            references::mark_paid(&mut review, &plan.payout, request, ledger, faults)?;
         }
         other_flags::check(&review, &plan.payout, request, ledger, faults)?;
         Ok(review)
