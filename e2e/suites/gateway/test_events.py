@@ -214,7 +214,7 @@ class Events(Shipping):
         for row in self.items("assets", **{"class": "quoted"}):
             self.erase(row["id"])
         cut = f'{{"items": [{long}, {short}, {new}, {{"seq": 3, "us'
-        for body in (cut, f'[{{"seq": 4, "user": "cut, {short}, {new}]', f"[INFO] {short}"):
+        for body in (cut, f'[{{"seq": 4, "user": "cut, {short}, {new}]', f"[INFO] {short}", f"[[{short}]]"):
             self.assertEqual(self.counts(self.ship("quoted", body, "seq", "&list=items"))[:2], [0, 0])
         found = self.stand_ins("quoted")
         texts = "".join(stand_in["original"]["text"] for _, stand_in in found)

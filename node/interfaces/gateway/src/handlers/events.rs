@@ -193,7 +193,7 @@ impl<'a, 'call> Delivery<'a, 'call> {
         let mut redaction = Redaction::of(self.call.request.body());
         for (number, Entry { mut text, fault, known }) in (1..).zip(entries) {
             let event = fault.map_or_else(|| self.event(&text), Err);
-            if matches!(known, Known::Nothing | Known::Piece { .. }) && !self.id_fields.is_empty() {
+            if event.is_err() && !self.id_fields.is_empty() {
                 redaction.apply(&mut text, |object| self.event(object).ok()?.id, &self.writer)?;
             }
             bytes += text.len();

@@ -183,7 +183,7 @@ impl EarlierAssets {
             }
         }
         progress.done();
-        for draft in &new {
+        for draft in new.iter().filter(|_| !has_unique_field) {
             if let Some(id) = erased.asset_of(draft, survey) {
                 found.entry(draft.asset.row).or_insert(id);
             }
