@@ -48,7 +48,7 @@ use self::{
     peers::Report,
     record::{Approver, PromiseFile},
 };
-use crate::backup_check::BackupStanding;
+use crate::{backup_check::BackupStanding, status::has_lost_tip};
 
 /// How long validators that have started together take to check their signatures and elect a leader.
 const QUORUM_AFTER_START_WITHIN: Duration = Duration::from_secs(8);
@@ -204,6 +204,7 @@ impl ChainRecovery {
         // A promise ends with the next block.
         let next = tip.height.next();
         let needed = if self.promised() == Some(next) { next.next() } else { next };
+        let lacks_blocks = epoch.highest_stored_height > tip.height || has_lost_tip(&*self.store);
         Ok(Report {
             height: tip.height,
             block: tip.block,
@@ -214,11 +215,9 @@ impl ChainRecovery {
             lock: promised.lock,
             precommitted,
             // A journal that is ahead of the store may have votes for the branch that the recovery abandons.
-            can_sign: epoch.signs_from.is_some_and(|from| from <= needed)
-                && epoch.highest_stored_height <= tip.height,
+            can_sign: epoch.signs_from.is_some_and(|from| from <= needed) && !lacks_blocks,
             is_retired: self.query.history().tip().record().is_retired(&epoch.consensus_key),
-            lost_blocks: epoch.highest_stored_height > tip.height
-                || self.backup.borrow().has_evidence(),
+            lost_blocks: lacks_blocks || self.backup.borrow().has_evidence(),
             is_due: self.expected.lock().is_some(),
         })
     }

@@ -30,7 +30,10 @@ use tokio::{sync::watch, task::AbortHandle};
 
 use self::{known_height::KnownHeight, reporter::StatusReporter, traffic::Traffic};
 pub(crate) use self::{
-    metrics::measure_store, quorum::QuorumView, reporter::POLL_INTERVAL, serving::Serving,
+    metrics::measure_store,
+    quorum::QuorumView,
+    reporter::POLL_INTERVAL,
+    serving::{Serving, has_lost_tip},
 };
 use crate::{
     epoch::{Node, OpenedEpoch},

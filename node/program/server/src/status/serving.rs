@@ -1,7 +1,10 @@
 //! Whether a validator may answer from its blocks. The API's refusals and the readiness both ask here, so a validator
 //! that refuses every request is never ready.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::Relaxed},
+};
 
 use cairn_api::NodeStatus;
 use cairn_ledger::ids::Height;
@@ -18,6 +21,8 @@ pub(crate) struct Serving {
     status: watch::Receiver<NodeStatus>,
     /// The highest block that was ever stored here, by the journal of the current epoch or by the store.
     highest_stored: RwLock<Height>,
+    /// Whether the store's record of lost blocks counted at the last look. It counts again only after a start.
+    has_lost_tip: AtomicBool,
     pub(crate) backup: watch::Sender<BackupStanding>,
 }
 
@@ -33,6 +38,7 @@ impl Serving {
             store,
             status,
             highest_stored: RwLock::default(),
+            has_lost_tip: AtomicBool::new(true),
             backup: watch::Sender::new(backup),
         }
     }
@@ -48,6 +54,12 @@ impl Serving {
         if tip < highest {
             return Some(format!("it has {tip} blocks of the {highest} that it had once"));
         }
+        if self.has_lost_tip.load(Relaxed) {
+            if has_lost_tip(&*self.store) {
+                return Some("it once had later blocks than its present ones".to_owned());
+            }
+            self.has_lost_tip.store(false, Relaxed);
+        }
         let withheld_because = self.backup.borrow().reason();
         withheld_because.or_else(|| self.catching_up_because())
     }
@@ -60,6 +72,12 @@ impl Serving {
         let erasure = erasure.filter(|_| self.catching_up.has_been_level());
         Some(after_obstacle(why, tikv, erasure))
     }
+}
+
+/// Whether TiKV has lost a later tip than the store's. Heights cannot tell, because TiKV may have gone back to a longer
+/// branch that was abandoned.
+pub(crate) fn has_lost_tip(store: &dyn Store) -> bool {
+    store.status().tikv.is_some_and(|tikv| tikv.highest_stored.0 > 0)
 }
 
 /// Names what keeps a validator from catching up, because its peers may be healthy. A slow TiKV still counts as
