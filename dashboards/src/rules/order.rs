@@ -62,7 +62,7 @@ const LOG_BYPASSED: Alert = Alert {
     expression: "
         min by (CLUSTER) (
           sum by (VALIDATOR) (increase(cairn_batches_total{SCOPE, path=\"direct\"}[15m]))
-          / (sum by (VALIDATOR) (increase(cairn_batches_total{SCOPE}[15m])) > 20)
+          / (sum by (VALIDATOR) (increase(cairn_batches_total{SCOPE, path!=\"alone\"}[15m])) > 20)
           and on (VALIDATOR) cairn_order_has_leader{SCOPE} == 1
         ) > 0.9
     ",

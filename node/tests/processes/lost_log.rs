@@ -113,6 +113,8 @@ fn a_validator_whose_log_lost_entries_votes_again() {
         for _ in 0..2 {
             further(&load, 15);
             let other = &federation.nodes[(victim + 1) % 4];
+            // The load may have gathered at one validator, and then most of its batches skip the log.
+            commits_through_the_log(other);
             let goal = until("the other log is complete", || end_of_log(other));
             until("its log is newer than the copy", || {
                 (end_of_log(&federation.nodes[victim])? >= goal).then_some(())

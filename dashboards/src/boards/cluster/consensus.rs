@@ -64,7 +64,7 @@ fn paths() -> Vec<Panel> {
         )
     };
     vec![
-        Panel::lines("Batches that the log ordered", Unit::Ratio, "Share of the batches in blocks that the log had ordered at each validator. Batches do not count while only one validator takes writes, because they skip the log. Without a log it is 0. A low share means that the log has no leader (see *Leader of the log*), or takes longer than a proposer waits: `log_wait_ms`, or `spec.logWait` on Kubernetes. If *Round trip* shows that members are far apart, choose the order `direct`.")
+        Panel::lines("Batches that the log ordered", Unit::Ratio, "Share of the batches in blocks that the log had ordered at each validator. Those that skip the log, because only one validator takes writes, do not count. Without a log it is 0. A low share means that the log has no leader (see *Leader of the log*), or takes longer than a proposer waits: `log_wait_ms`, or `spec.logWait` on Kubernetes. If *Round trip* shows that members are far apart, choose the order `direct`.")
             .min(0.0)
             .max(1.0)
             .query(VALIDATOR, format!("{} / {}", batches(r#",path="log""#), batches(r#",path!="alone""#))),

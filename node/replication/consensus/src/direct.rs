@@ -33,7 +33,7 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | its own batches | Its quota of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. With too many steps, two needless executions of each block by its proposer. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. There it also ends the run of another origin, whose next batch waits for the log in vain. |
+//! | its own batches | Its quota of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. With too many steps, two needless executions of each block by its proposer. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. If it calls one alone, that is due at once, and comes after those that the log has ordered. |
 //! | batches of others | None: it cannot change them, and one that is in a block is dropped. |
 //! | an entry of the log | A batch comes earlier or later within a block, and by at most [`PathStart::log_wait`] later into one. |
 //! | `Contents` | One needless execution or wait, and then the body is fetched. The proposer's own note has precedence. |
@@ -60,3 +60,4 @@ pub use batch::{BatchError, BatchId, Limits, Origin, SignedBatch};
 pub use note::Note;
 pub use path::{Action, DirectPath, PathStart, VotingState};
 pub use pool::{Ending, LIFETIME, LOG_WAIT_DEFAULT, LOG_WAIT_MAX, Selection};
+pub use run::sequence_of;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cairn_consensus::direct::{Action, BatchId, LIFETIME, Note, Origin, SignedBatch};
+use cairn_consensus::direct::{Action, BatchId, LIFETIME, Note, Origin, SignedBatch, sequence_of};
 use cairn_ledger::execution::candidates;
 use cairn_order::Batch;
 
@@ -20,7 +20,7 @@ const DUE_MS: u64 = 110;
 #[derive(Default)]
 pub(super) struct Batches {
     pub(super) has_log: bool,
-    skips_log: bool,
+    is_run_long: bool,
     /// The position up to which it has read the log.
     read: u64,
     /// The batches that its chain has taken and that are in no block, and when each came.
@@ -47,10 +47,13 @@ impl Node {
 
     /// Signs transactions as a batch of this node.
     pub(crate) fn sign(&self, transactions: Body, scene: &mut Scene<'_>) -> Arc<SignedBatch> {
+        // A liar calls its batches alone while others send.
+        let is_alone = scene.invariants.byzantine == Some(self.me)
+            || self.process.as_ref().is_some_and(|it| it.batches.is_run_long);
         let origin = Origin {
             validator: self.index(),
             height: self.stored,
-            sequence: scene.network.next_sequence(),
+            sequence: sequence_of(scene.network.next_sequence(), is_alone),
             previous: self.pending.last().map(|batch| batch.id()),
         };
         let chain = self.roster.set.chain();
@@ -61,7 +64,8 @@ impl Node {
     pub(crate) fn submit(&mut self, transactions: Body, scene: &mut Scene<'_>) {
         let batch = self.sign(transactions, scene);
         self.pending.push(Arc::clone(&batch));
-        if self.process.as_ref().is_some_and(|it| it.batches.has_log && !it.batches.skips_log) {
+        if self.process.as_ref().is_some_and(|it| it.batches.has_log) && !batch.origin().is_alone()
+        {
             scene.network.at(0, Event::Reference { node: self.me, batch: batch.id() });
         }
         let checked = candidates(batch.transactions(), |bytes| scene.invariants.known(bytes));
@@ -159,9 +163,9 @@ impl Node {
             }
             // The clients of the simulation never fill a window.
             Action::Window(_) => {}
-            Action::UseLog(is_used) => {
+            Action::LongRun(is_long) => {
                 if let Some(process) = &mut self.process {
-                    process.batches.skips_log = !is_used;
+                    process.batches.is_run_long = is_long;
                 }
             }
             Action::EmptyBatch => scene.network.at(0, Event::EmptyBatch { node: from, life }),

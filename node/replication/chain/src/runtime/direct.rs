@@ -56,7 +56,7 @@ impl DirectTasks {
             Action::Ended(id) => self.undecided.remove(id),
             Action::Oversized(id) => self.undecided.remove_oversized(id),
             Action::Window(load) => self.undecided.set_load_max(load),
-            Action::UseLog(is_used) => self.undecided.set_log_use(is_used),
+            Action::LongRun(is_long) => self.undecided.set_long_run(is_long),
             Action::EmptyBatch => self.undecided.request_empty_batch(),
         }
     }

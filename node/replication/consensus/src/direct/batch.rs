@@ -107,10 +107,17 @@ pub struct Origin {
     pub validator: Peer,
     /// The height of the chain as that validator knew it. The batch is for the blocks after it.
     pub height: Height,
-    /// Greater than in its earlier batches, which come first in blocks.
+    /// Greater than in its earlier batches, which come first in blocks. It is odd if the batch is alone.
     pub sequence: u64,
     /// Its previous batch, unless that was in a block already.
     pub previous: Option<BatchId>,
+}
+
+impl Origin {
+    /// Whether the batch skips the log, because no other origin is sending. Nobody waits for the log then.
+    pub fn is_alone(&self) -> bool {
+        self.sequence % 2 == 1
+    }
 }
 
 /// Why a validator declines a batch.

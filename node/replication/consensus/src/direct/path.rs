@@ -23,6 +23,7 @@ use crate::{
         erased,
         pool::{EndedBatch, Pool},
         relays::{RelayRequest, Relays},
+        run::Run,
     },
     message::Message,
     record::{SignedKind, SigningSlot},
@@ -82,8 +83,8 @@ pub enum Action {
     Oversized(BatchId),
     /// From now on, keep the load of the own batches that are in no block yet within this limit.
     Window(usize),
-    /// From now on, append the references of own batches to the log, or not. At the start they are appended.
-    UseLog(bool),
+    /// From now on, the own batches are in a long run, or not: see [`sequence_of`](super::sequence_of).
+    LongRun(bool),
     /// Make a batch without transactions. Only a block ends a height, and a block needs a batch. The peers may have
     /// none left, because a crash has emptied their pools since the height began.
     EmptyBatch,
@@ -108,6 +109,9 @@ pub struct DirectPath {
     empty_ticks: u32,
     /// The batches that each peer has asked for since the last tick or block.
     wanted: HashSet<(Peer, BatchId)>,
+    run: Run,
+    /// The value of the last [`Action::LongRun`].
+    is_run_long: bool,
     actions: Vec<Action>,
 }
 
@@ -129,12 +133,18 @@ impl DirectPath {
             next_tick: None,
             empty_ticks: 0,
             wanted: HashSet::new(),
+            run: Run::default(),
+            is_run_long: false,
             actions: Vec::new(),
         }
     }
 
     /// The actions since the last call.
     pub fn take_actions(&mut self) -> Vec<Action> {
+        if self.run.is_long() != self.is_run_long {
+            self.is_run_long = self.run.is_long();
+            self.actions.insert(0, Action::LongRun(self.is_run_long));
+        }
         std::mem::take(&mut self.actions)
     }
 
@@ -239,23 +249,13 @@ impl DirectPath {
     ) {
         // An own batch may take the extra room that the pool has for proposed ones.
         let has_extra_room = true;
-        if !self.offer(batch, has_extra_room, now) {
+        if !self.pool.offer(batch, has_extra_room, now) {
             self.actions.push(Action::Ended(batch.id()));
             return;
         }
         self.pool.set_candidates(&batch.id(), candidates);
         self.actions
             .extend(self.other_validators().map(|peer| Action::Batch(peer, Arc::clone(batch))));
-    }
-
-    /// See [`Pool::offer`].
-    fn offer(&mut self, batch: &Arc<SignedBatch>, has_extra_room: bool, now: Duration) -> bool {
-        let needed_log = self.pool.needs_log();
-        let is_new = self.pool.offer(batch, has_extra_room, now);
-        if self.pool.needs_log() != needed_log {
-            self.actions.push(Action::UseLog(!needed_log));
-        }
-        is_new
     }
 
     /// Takes a batch from a peer, which need not be its origin.
@@ -278,7 +278,7 @@ impl DirectPath {
         if is_proposed && origin != self.me && !self.pool.holds(&id) {
             self.pool.make_room(origin, |held| self.contents.is_awaited(held));
         }
-        let is_new = self.offer(batch, is_proposed, now);
+        let is_new = self.pool.offer(batch, is_proposed, now);
         // A batch that may be replayed is kept only for the vote. A later copy from its origin makes it an ordinary
         // batch, but a later copy from another peer does not restrict an ordinary one.
         if is_new || !may_be_replayed {
@@ -287,6 +287,7 @@ impl DirectPath {
         if !is_new {
             return;
         }
+        self.run.note_other_origin();
         if !planted!(BatchesOnlyFromOrigin) {
             let peers = self.relays.batch_receivers(origin).filter(|peer| *peer != from);
             self.actions.extend(peers.map(|peer| Action::Batch(peer, Arc::clone(batch))));
@@ -429,6 +430,7 @@ impl DirectPath {
                 continue;
             }
             self.actions.push(Action::Ended(batch.id()));
+            self.run.note_own(*ending);
             if *ending != Ending::Expired {
                 own_load += batch.load();
             }

@@ -25,7 +25,6 @@ use crate::direct::{
     PathStart,
     batch::{BLOCK_BATCHES_MAX, BatchId, Limits, Origin, SignedBatch, fingerprint},
     recent::{RecentBatches, RecentBlocks},
-    run::Run,
 };
 
 /// How long a proposer waits for the log to order a batch. If the log takes longer, the proposer does not wait for the
@@ -70,8 +69,6 @@ struct Entry {
     arrived: Duration,
     /// Its number among the references that the log has brought; `None` until the log orders it.
     log_position: Option<u64>,
-    /// Whether it has come in a long [`Run`].
-    is_alone: bool,
     /// Whether it is here only for the vote on a block that names it.
     is_for_vote_only: bool,
 }
@@ -131,7 +128,6 @@ pub(crate) struct Pool {
     early_references: RecentBatches<u64>,
     /// The number of references that the log has brought.
     last_log_position: u64,
-    run: Run,
 }
 
 impl Pool {
@@ -150,7 +146,6 @@ impl Pool {
             served: VecDeque::new(),
             early_references: RecentBatches::default(),
             last_log_position: 0,
-            run: Run::default(),
         }
     }
 
@@ -170,11 +165,6 @@ impl Pool {
 
     pub(crate) fn tip(&self) -> Height {
         self.tip
-    }
-
-    /// Whether this validator's next batch goes to the log.
-    pub(crate) fn needs_log(&self) -> bool {
-        self.run.needs_log(self.me)
     }
 
     /// Whether a batch is in the pool now.
@@ -294,7 +284,6 @@ impl Pool {
             candidates: None,
             arrived: now,
             log_position,
-            is_alone: self.run.add(origin),
             is_for_vote_only: false,
         };
         queue.entries.insert(QueueKey { sequence, id }, entry);
@@ -427,7 +416,7 @@ impl Pool {
         let is_in_block = self.recent_blocks.newest_contains(&entry.batch);
         if is_in_block && entry.log_position.is_some() {
             Some(Ending::Ordered)
-        } else if is_in_block && entry.is_alone {
+        } else if is_in_block && entry.batch.origin().is_alone() {
             Some(Ending::Alone)
         } else if is_in_block {
             Some(Ending::Direct)

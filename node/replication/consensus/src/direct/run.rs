@@ -1,35 +1,43 @@
-//! The run of batches that one origin has sent while no other sent any.
+//! The run of own batches while no other origin sends any.
 //!
-//! The batches of one origin have their order anyway. So in a long run, the log has nothing to decide: the batches are
-//! *alone*, and skip it. The first batch of another origin ends the run.
+//! The batches of one origin have their order anyway. So in a long run the log has nothing to decide, and the batches
+//! are [*alone*](super::Origin::is_alone): they skip it. Some still go through the log, and end the run if it has failed
+//! them. So a bad leader is deposed, and the alerts see a broken log, as without a run.
 
-use cairn_ledger::{ids::Peer, planted};
+use cairn_ledger::planted;
 
-/// After so many batches of a run, a proposer no longer waits for the log.
-pub(super) const UNAWAITED_AFTER: u32 = 32;
+use super::Ending;
 
-/// After so many, the origin no longer appends to the log. It is later, because the peers may see another start of the
-/// run, and would then wait in vain.
-pub(super) const UNLOGGED_AFTER: u32 = 2 * UNAWAITED_AFTER;
+/// So many own batches are in blocks before one is alone.
+pub(super) const ALONE_AFTER: u32 = 32;
 
+/// In a long run, one of so many batches goes through the log.
+const LOGGED_EVERY: u64 = 16;
+
+/// The number of own batches that are in blocks since the last batch of another origin, or the last failure of the log.
 #[derive(Default)]
-pub(super) struct Run {
-    origin: Peer,
-    batches: u32,
-}
+pub(super) struct Run(u32);
 
 impl Run {
-    /// Counts a batch that has entered the pool. Returns whether it is alone.
-    pub(super) fn add(&mut self, origin: Peer) -> bool {
-        if origin != self.origin && !planted!(AloneForGood) {
-            *self = Self { origin, batches: 0 };
+    pub(super) fn note_other_origin(&mut self) {
+        if !planted!(AloneForGood) {
+            self.0 = 0;
         }
-        self.batches = self.batches.saturating_add(1);
-        self.batches > UNAWAITED_AFTER
     }
 
-    /// Whether the next batch of this origin goes to the log.
-    pub(super) fn needs_log(&self, origin: Peer) -> bool {
-        origin != self.origin || self.batches < UNLOGGED_AFTER
+    pub(super) fn note_own(&mut self, ending: Ending) {
+        self.0 = match ending {
+            Ending::Ordered | Ending::Alone => self.0.saturating_add(1),
+            Ending::Direct | Ending::Expired => 0,
+        };
     }
+
+    pub(super) fn is_long(&self) -> bool {
+        self.0 >= ALONE_AFTER
+    }
+}
+
+/// The [`Origin::sequence`](super::Origin::sequence) of a validator's batch with this number.
+pub fn sequence_of(number: u64, is_in_long_run: bool) -> u64 {
+    2 * number + u64::from(is_in_long_run && !number.is_multiple_of(LOGGED_EVERY))
 }

@@ -50,7 +50,8 @@ impl Validator {
         Arc::new(SignedBatch::sign(self.federation.genesis.chain(), &member, origin, transactions))
     }
 
-    fn batch(&self, validator: Peer, sequence: u64, texts: &[&str]) -> Arc<SignedBatch> {
+    fn batch(&self, validator: Peer, number: u64, texts: &[&str]) -> Arc<SignedBatch> {
+        let sequence = sequence_of(number, false);
         self.sign(Origin { validator, height: Height(10), sequence, previous: None }, body(texts))
     }
 
@@ -147,47 +148,56 @@ fn a_proposer_waits_for_the_log_only_while_it_is_in_time() {
     assert!(without_log.path.has_work(ms(0)));
 }
 
-/// Validator 0 sends a run of batches, and then validator 1 sends one. Returns each change of the log's use.
-fn uses_of_the_log() -> Vec<(u64, bool)> {
+/// Validator 0 sends 120 batches, of which the log misses the 96th. Validator 1 sends one after the 50th. Returns the
+/// numbers of the batches that are alone.
+fn batches_that_are_alone() -> Vec<u64> {
     let mut validator = Validator::new(true);
-    let mut changes = Vec::new();
-    for at in 1..=100 {
-        let text = at.to_string();
-        let batch = validator.batch(Peer::from(at == 90), at, &[&text]);
-        if at == 90 {
-            validator.path.receive_batch(1, &batch, ms(at));
-        } else {
-            validator.path.add_own_batch(&batch, Vec::new(), ms(at));
+    let mut alone = Vec::new();
+    let mut is_long = false;
+    for number in 1..=120 {
+        let text = number.to_string();
+        let sequence = sequence_of(number, is_long);
+        let origin = Origin { validator: 0, height: Height(9 + number), sequence, previous: None };
+        let batch = validator.sign(origin, body(&[&text]));
+        validator.path.add_own_batch(&batch, Vec::new(), ms(0));
+        if origin.is_alone() {
+            alone.push(number);
+        } else if number != 96 {
+            validator.path.receive_references(&[batch.id()], ms(0));
         }
-        validator.path.apply_block(Height(10 + at), &body(&[&text]), ms(at));
+        validator.path.apply_block(Height(10 + number), &body(&[&text]), ms(0));
+        if number == 50 {
+            let other = validator.batch(1, 1, &["other"]);
+            validator.path.receive_batch(1, &other, ms(0));
+        }
         for action in validator.path.take_actions() {
-            if let Action::UseLog(is_used) = action {
-                changes.push((at, is_used));
+            if let Action::LongRun(is) = action {
+                is_long = is;
             }
         }
     }
-    changes
+    alone
 }
 
 #[test]
-fn an_origin_skips_the_log_until_another_one_sends() {
-    let expected = [(u64::from(run::UNLOGGED_AFTER), false), (90, true)];
-    assert_eq!(uses_of_the_log(), expected);
-    assert_ne!(with_bug(Bug::AloneForGood, uses_of_the_log), expected);
+fn a_long_run_skips_the_log_until_another_origin_sends_or_the_log_fails() {
+    let expected = Vec::from_iter((33..48).chain(49..=50).chain(83..96));
+    assert_eq!(batches_that_are_alone(), expected);
+    assert_ne!(with_bug(Bug::AloneForGood, batches_that_are_alone), expected);
 }
 
 #[test]
-fn a_proposer_does_not_wait_for_the_log_in_a_long_run() {
+fn a_batch_that_is_alone_is_due_at_once_and_overtakes_no_ordered_one() {
     let mut validator = Validator::new(true);
-    for at in 1..=50 {
-        let text = at.to_string();
-        let batch = validator.batch(if at == 45 { 2 } else { 1 }, at, &[&text]);
-        validator.receive(&batch, at);
-        let is_alone = at > u64::from(run::UNAWAITED_AFTER) && at < 45;
-        assert_eq!(validator.path.has_work(ms(at)), is_alone, "batch {at}");
-        let endings = validator.path.apply_block(Height(10 + at), &body(&[&text]), ms(at));
-        assert_eq!(endings, [if is_alone { Ending::Alone } else { Ending::Direct }]);
-    }
+    let ordered = validator.batch(2, 1, &["ordered"]);
+    let origin = Origin { validator: 1, sequence: sequence_of(1, true), ..*ordered.origin() };
+    let alone = validator.sign(origin, body(&["alone"]));
+    validator.receive(&alone, 0);
+    validator.receive(&ordered, 1);
+    assert_eq!(validator.selected(1), [alone.id()]);
+    validator.path.receive_references(&[ordered.id()], ms(2));
+    assert_eq!(validator.selected(2), [ordered.id(), alone.id()]);
+    assert_eq!(validator.path.apply_block(Height(11), &body(&["alone"]), ms(3)), [Ending::Alone]);
 }
 
 #[test]
@@ -206,7 +216,7 @@ fn a_longer_wait_lets_a_slow_log_order() {
 fn a_batch_waits_a_moment_for_the_one_before_it() {
     let mut validator = Validator::new(false);
     let parent = validator.batch(1, 1, &["parent"]);
-    let origin = Origin { sequence: 2, previous: Some(parent.id()), ..*parent.origin() };
+    let origin = Origin { sequence: 4, previous: Some(parent.id()), ..*parent.origin() };
     let child = validator.sign(origin, body(&["child"]));
     validator.receive(&child, 0);
     assert_eq!((validator.selected(99), validator.selected(100)), (vec![], vec![child.id()]));

@@ -10,7 +10,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::{self, Stopwatch};
-use cairn_consensus::direct::{BatchId, Limits, Origin, SignedBatch};
+use cairn_consensus::direct::{BatchId, Limits, Origin, SignedBatch, sequence_of};
 use cairn_ledger::{
     block::Tip,
     execution::Candidate,
@@ -54,7 +54,7 @@ impl BatchSender {
         let limits = Limits::for_set(&self.set);
         // The numbers begin at the clock's time in microseconds, so that the batches of an earlier process have lower
         // ones.
-        for sequence in clock::steady_ms().saturating_mul(1000).. {
+        for number in clock::steady_ms().saturating_mul(1000).. {
             self.undecided.wait_until(|state| state.has_room(&limits)).await;
             let outgoing = tokio::select! {
                 outgoing = self.mempool.next_batch(limits.transactions(), limits.batch) => {
@@ -62,6 +62,7 @@ impl BatchSender {
                 }
                 () = self.undecided.wants_empty_batch.notified() => None,
             };
+            let sequence = sequence_of(number, self.undecided.state.lock().is_run_long);
             let load = self.send(sequence, outgoing);
             // Gathering serves to make small batches larger, so it is skipped after a large batch.
             let was_half_full = 2 * load >= limits.batch;
@@ -107,12 +108,9 @@ impl BatchSender {
         }
         let steps = outgoing.as_ref().map_or(0, Outgoing::steps);
         let sent = SentBatch { id, load, steps, age: Stopwatch::start(), transactions: outgoing };
-        let mut state = self.undecided.state.lock();
-        state.batches.push(sent);
-        let references = self.references.as_ref().filter(|_| !state.skips_log);
-        drop(state);
+        self.undecided.state.lock().batches.push(sent);
         self.inbox.send(Event::Direct(DirectEvent::Own(batch, candidates)));
-        if let Some(references) = references {
+        if let Some(references) = self.references.as_ref().filter(|_| !origin.is_alone()) {
             // The queue is full only while the log hangs, and then no proposer waits for the log.
             let _ = references.try_send(id);
         }
@@ -154,8 +152,8 @@ impl UndecidedBatches {
         self.changed.notify_one();
     }
 
-    pub(super) fn set_log_use(&self, is_used: bool) {
-        self.state.lock().skips_log = !is_used;
+    pub(super) fn set_long_run(&self, is_long: bool) {
+        self.state.lock().is_run_long = is_long;
     }
 
     /// Asks for a batch without transactions. A height that has begun ends only with a block, which needs a batch.
@@ -178,8 +176,8 @@ struct UndecidedState {
     last_delay: Duration,
     /// The limit on the load of the batches; [`Limits::window`] until a block changes it.
     load_max: Option<usize>,
-    /// Whether the batches are alone, so that the log has nothing to order.
-    skips_log: bool,
+    /// See [`sequence_of`].
+    is_run_long: bool,
 }
 
 impl UndecidedState {

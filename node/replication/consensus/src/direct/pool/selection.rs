@@ -79,7 +79,10 @@ impl Pool {
         }
         if entry.batch.origin().previous.is_some_and(|previous| !self.knows(&previous)) {
             entry.arrived + GAP_WAIT
-        } else if !queue.is_log_late && !entry.is_alone && entry.log_position.is_none() {
+        } else if !queue.is_log_late
+            && !entry.batch.origin().is_alone()
+            && entry.log_position.is_none()
+        {
             entry.arrived + self.log_wait
         } else {
             entry.arrived
