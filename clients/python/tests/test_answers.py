@@ -5,6 +5,7 @@ import json
 import pytest
 
 from cairn_client import CairnError, OutcomeUnknown, Prepared, Rejected, Sent, SigningKey, Transient
+from cairn_client.bulk import _bodies
 from cairn_client.effects import Call, Emit, Receive, Request, Sleep
 from cairn_client.errors import InvalidAnswer
 from cairn_client.events import stream
@@ -133,3 +134,8 @@ def test_a_pruned_voucher_goes_to_the_home_that_its_id_proves():
 
     assert term(asset, (404, {}))["home_asset"] == asset
     assert type(term("9" * 64)) is InvalidAnswer
+
+
+def test_reads_that_old_validators_deny_in_bulk_are_left_to_single_reads_while_another_is_down():
+    assert play(_bodies(new_session(), ["a", "b"]), [DOWN, (403, {}), (403, {})])[0] == [None, None]
+    assert isinstance(play(_bodies(new_session(), ["a", "b"]), [DOWN] * 3)[0], Transient)

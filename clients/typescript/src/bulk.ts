@@ -1,7 +1,8 @@
 // The reads of many payers, and of many items, in few requests. It only saves requests: the caller reads by itself
 // whatever an answer leaves open, and everything at a validator that lacks these routes.
 import type { Api } from './api.js'
-import { type Http, route, target } from './http.js'
+import { Transient } from './errors.js'
+import { type ApiRequest, type Http, route, target } from './http.js'
 import { canonical, parseExact } from './json.js'
 import type { PublicKey } from './keys.js'
 import { currentIfAbsent, type Reads } from './reads.js'
@@ -87,9 +88,13 @@ async function readBodies(http: Http, targets: string[]): Promise<unknown[]> {
 /** It throws only if each single read would wait for the same timeouts. Any other failure gives no results. */
 async function post<A, T>(http: Http, path: string, asked: object, resultsIn: (answer: A) => T[]): Promise<T[]> {
   const query = { min_height: http.state.seenHeight }
-  const answer = await http.request({ path, query, body: JSON.stringify(asked), isRead: true })
-  if (answer.isDown || answer.problem.code === 'NOT_CURRENT') throw answer.error()
-  if (!answer.isSuccess) return []
+  const request: ApiRequest = { path, query, body: JSON.stringify(asked), isRead: true }
+  // A validator of version 0.4.0 takes the request for a write, and so denies it to a credential that may only read.
+  const answer = await http.request(request).catch((error) => {
+    if (!(request.isDenied && error instanceof Transient)) throw error
+  })
+  if (!request.isDenied && (answer?.isDown || answer?.problem.code === 'NOT_CURRENT')) throw answer.error()
+  if (!answer?.isSuccess) return []
   http.advanceTo(answer.height)
   try {
     return resultsIn(parseExact(answer.text) as A)

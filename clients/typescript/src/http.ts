@@ -39,6 +39,8 @@ export interface ApiRequest {
   isRead?: boolean
   /** Becomes true when an attempt may have had an effect that no response shows. */
   isLost?: boolean
+  /** Becomes true when a validator denies it for lack of a valid credential. */
+  isDenied?: boolean
 }
 
 interface State {
@@ -206,6 +208,7 @@ export class Http {
       }
       if (answer.isKeyless) {
         denial = answer
+        request.isDenied = true
         continue
       }
       last = answer

@@ -15,6 +15,20 @@ test('a false refusal does not make the wallet pay twice', async () => {
   assert.equal(await liar.balance(to, asset), 1n)
 })
 
+test('a reader that an old validator denies in bulk is served while another is down', async () => {
+  const { key, asset } = await account(10n)
+  for (const down of [() => Promise.reject(new TypeError('fetch failed')), () => problem(502)]) {
+    const reader = through(async ({ url }) => {
+      if (!url.includes('/funds')) return undefined
+      if (url.startsWith(urls[0])) return problem(403, 'FORBIDDEN')
+      // The read of another call succeeds in between.
+      await reader.http.alone(urls[0]).read('status')
+      return down()
+    })
+    assert.ok(await reader.prepareTransfer({ asset, to: newOwner(), amount: 1n }, [key.publicKey]))
+  }
+})
+
 test('a rejection gets a second opinion', async () => {
   const signed = await client.transaction((await account(1n)).asset)
   const liar = through(({ url }) => (url.startsWith(urls[0]) ? problem(400, 'SIG_INVALID') : undefined))

@@ -97,7 +97,8 @@ def _post(session: Session, route: str, body: Json) -> Flow[Response]:
     """Fails only if each single read would wait for the same timeouts."""
     path = with_query(route, {"min_height": session.height or None})
     answer = last_answer((yield from session.request(path, canonical(body), session.request_timeout)))
-    if answer.is_down or answer.has_code("NOT_CURRENT"):
+    # A validator of version 0.4.0 takes the request for a write, and so denies it to a credential that may only read.
+    if not answer.keyless_urls and (answer.is_down or answer.has_code("NOT_CURRENT")):
         raise answer.error()
     if answer.is_success:
         session.advance_to(answer.height)

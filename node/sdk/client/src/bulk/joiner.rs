@@ -2,7 +2,7 @@
 //! so each is answered after it was asked.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashMap,
     sync::{Arc, Condvar, Mutex, OnceLock, PoisonError},
 };
 
@@ -28,8 +28,8 @@ pub(crate) struct Joiner {
 
 #[derive(Default)]
 struct Line {
-    /// Those of the next batch.
-    questions: HashSet<Question>,
+    /// Those of the next batch, each with the length of the shortest list that has it.
+    questions: HashMap<Question, usize>,
     next: Arc<OnceLock<Batch>>,
     /// Whether a batch is on its way.
     is_busy: bool,
@@ -53,7 +53,10 @@ impl Client {
         let joiner = &self.0.state.joiner;
         let mut lines = lock(&joiner.lines);
         let line = lines.entry(validator).or_default();
-        line.questions.extend(questions.iter().cloned());
+        for question in questions {
+            let shortest = line.questions.entry(question.clone()).or_insert(usize::MAX);
+            *shortest = questions.len().min(*shortest);
+        }
         let batch = Arc::clone(&line.next);
         while batch.get().is_none() && lines[&validator].is_busy {
             lines = joiner.ended.wait(lines).unwrap_or_else(PoisonError::into_inner);
@@ -63,7 +66,10 @@ impl Client {
             drop(lines);
             let _turn = Turn { joiner, validator, batch: &batch };
             asked.advance_to(self.seen_height());
-            let questions = Vec::from_iter(line.unwrap_or_default().questions);
+            // An answer may end early, for example under a rate. A small call must not wait for all of a large one.
+            let mut waiting = Vec::from_iter(line.unwrap_or_default().questions);
+            waiting.sort_unstable_by_key(|(_, shortest)| *shortest);
+            let questions = Vec::from_iter(waiting.into_iter().map(|(question, _)| question));
             batch.get_or_init(|| asked.post_reads(&questions));
         }
         batch
@@ -134,6 +140,17 @@ mod tests {
         let read = |client: &Client, id: &u8| client.find(&format!("/api/v2/records/{id}"));
         let found = client_of(&[&down, &old]).read_each(&[1], read).remove(0);
         assert_eq!(found.unwrap().unwrap().body, b"7");
+    }
+
+    #[test]
+    fn a_short_answer_serves_the_shortest_list_first() {
+        let stub = Stub::start(vec![(200, &answers(1, 200))]);
+        let client = client_of(&[&stub]);
+        let question = |id: usize| Question { target: format!("/api/v2/records/{id}"), body: None };
+        let long = (0..500).map(|id| (question(id), 500));
+        lock(&client.0.state.joiner.lines).entry(None).or_default().questions.extend(long);
+        let batch = client.ask_together(None, &client, &[question(7)]);
+        assert!(batch.get().unwrap().as_ref().unwrap().contains_key(&question(7)));
     }
 
     #[test]

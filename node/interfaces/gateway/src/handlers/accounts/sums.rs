@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, thread};
 
 use cairn_client::{
-    Decimals, ErrorCode, Page, Query, TransactionId,
+    Decimals, ErrorCode, Page, PublicKey, Query, TransactionId,
     api::{accounts::BalanceEntry, bulk::BULK_READS_MAX},
     directory::ListedName,
 };
@@ -86,16 +86,13 @@ fn add_up(ledger: &Ledger, accounts: &[ListedName], query: &Query) -> Result<Sum
                 client.balance_page(&account.key, short.clone())
             });
             for (account, page) in part.iter().zip(pages) {
-                add_account(ledger, account, query, page?, &sums)?;
+                add_account(ledger, &account.key, query, Some(page?), &sums)?;
             }
         }
         return Ok(sums);
     }
     let read = |part: &[ListedName]| {
-        part.iter().try_for_each(|account| {
-            let page = ledger.balances(&account.key, query.clone())?;
-            add_account(ledger, account, query, page, &sums)
-        })
+        part.iter().try_for_each(|account| add_account(ledger, &account.key, query, None, &sums))
     };
     thread::scope(|scope| {
         let parts = accounts.chunks(accounts.len().div_ceil(READERS).max(1));
@@ -105,14 +102,17 @@ fn add_up(ledger: &Ledger, accounts: &[ListedName], query: &Query) -> Result<Sum
     Ok(sums)
 }
 
-/// Adds the first page of an account, and reads the others.
+/// A first page from a read in bulk counts only if it is the last too. That read does not wait for the index, and its
+/// cursor would keep the further pages off it.
 fn add_account(
     ledger: &Ledger,
-    account: &ListedName,
+    key: &PublicKey,
     query: &Query,
-    mut page: Page<BalanceEntry>,
+    in_bulk: Option<Page<BalanceEntry>>,
     sums: &Sums,
 ) -> Result<(), Rejection> {
+    let whole = in_bulk.filter(|page| page.next_cursor.is_none());
+    let mut page = whole.map_or_else(|| ledger.balances(key, query.clone()), Ok)?;
     // An honest validator has a new asset on each page.
     for _ in 0..ASSETS_MAX {
         let mut locked = sums.lock();
@@ -124,7 +124,7 @@ fn add_account(
         }
         drop(locked);
         let Some(cursor) = page.next_cursor else { return Ok(()) };
-        page = ledger.balances(&account.key, query.clone().cursor(&cursor))?;
+        page = ledger.balances(key, query.clone().cursor(&cursor))?;
     }
     let why = format!("is needed, because these accounts have more than {ASSETS_MAX} assets");
     Err(Rejection::at("asset", ErrorCode::ParamInvalid, &why))
@@ -137,5 +137,23 @@ impl Sum {
         self.own = self.own.saturating_add(amounts.own);
         self.held = self.held.saturating_add(amounts.escrow_out);
         self.incoming = self.incoming.saturating_add(amounts.escrow_in);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_client::Client;
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+
+    #[test]
+    fn the_cursor_of_a_read_in_bulk_is_not_followed() {
+        let stub = Stub::start(vec![(200, r#"{"as_of":1,"items":[],"next_cursor":null}"#)]);
+        let ledger = Ledger::new(Client::new([&stub.url]).unwrap());
+        let key: PublicKey = "FVen3X669xLzsi6N2V91DoiyzHzg1uAgqiT8jZ9nS96Z".parse().unwrap();
+        let page = serde_json::from_str(r#"{"as_of":1,"items":[],"next_cursor":"a"}"#).unwrap();
+        assert!(add_account(&ledger, &key, &Query::new(), Some(page), &Sums::default()).is_ok());
+        assert!(!stub.asked()[0].contains("cursor"), "{:?}", stub.asked());
     }
 }
