@@ -34,7 +34,7 @@ CAIRN_URL=$(federation_urls "$port")
 PYTHON=$("$root/clients/python/tests/environment.sh")/bin/python
 export PYTHON PYTHONPATH=$root/clients/python/src PYTHONDONTWRITEBYTECODE=1 no_proxy=127.0.0.1
 export CHROMIUM CAIRN_URL CAIRN=$cairn ROOT=$root TOOLS=$tools
-node --test --test-reporter=spec --test-concurrency=2 {api-keys,browser,certified,chains,current,defaults,demands,digests,wallet,faults,keys,ledger-time,outbox,privacy,proofs,recalls,registers,shards,times,values,vectors}.test.mjs
+node --test --test-reporter=spec --test-concurrency=2 {api-keys,browser,certified,chains,costs,current,defaults,demands,digests,wallet,faults,keys,ledger-time,outbox,privacy,proofs,registers,shards,times,values,vectors}.test.mjs
 # It changes the policy, so it runs alone.
 node --test --test-reporter=spec declarations.test.mjs
 # It kills a validator, so it runs last.

@@ -114,7 +114,7 @@ def test_waiting_payments_share_a_request_and_a_block(
     wire: Wire, client: Client, alice: SigningKey, coin: str
 ) -> None:
     sent = together(wire, [to_bob(coin)] * 64, alice)
-    assert (wire.lists(), len(wire.requests)) == ([1, 63], 4)
+    assert (wire.lists(), len(wire.requests)) == ([1, 63], 3)
     assert max(Counter(it.height for it in sent).values()) >= 20
     assert len({it.id for it in sent}) == paid(client, coin) == 64
 
