@@ -482,7 +482,7 @@ fn another_order_of_dates_pays_no_row_again() {
         ],
         &[
             (file, day_first, Ok("4100")),
-            ("recipient,amount,reference|@B,41,03/04/2026|@B,41,03/24/2026", "", Err("row 2…a changed form of")),
+            ("recipient,amount,date|@B,41,03/04/2026|@B,41,03/24/2026", "--reference-column date", Err("row 2…a changed form of")),
             ("recipient,amount,reference|@B,41,2026-03-04", "", Ok("4100")),
         ],
     ]);
