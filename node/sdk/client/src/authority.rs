@@ -362,8 +362,7 @@ impl Client {
             standing.authority.as_ref().is_some_and(|authority| authority.may.contains(&power))
         };
         let most = SIGNATURES_MAX / signers.len();
-        let mut outputs = self.owned_alone(act)?;
-        outputs.sort_by_key(|output| std::cmp::Reverse(output.amount));
+        let outputs = self.owned_alone(act, most)?;
         let needed = covering(&outputs, amount).filter(|needed| needed.len() > most);
         let Some(needed) =
             needed.filter(|_| may(act.power()) && act.to != Some(Condition::Ed25519(act.from)))
@@ -444,7 +443,7 @@ impl Client {
             Some(at) => {
                 vec![output_of(&self.current_transaction(&at.transaction)?, at.index, act.asset)?]
             }
-            None => self.owned_alone(act)?,
+            None => self.owned_alone(act, most)?,
         };
         if let Some(other) = all.iter().find(|it| !it.spend.owners.contains(&act.from)) {
             return Err(untakeable(format!(
@@ -452,7 +451,6 @@ impl Client {
                 act.from, other.spend.output.transaction
             )));
         }
-        all.sort_by_key(|it| std::cmp::Reverse(it.amount));
         let held = sum(&all);
         act.check_amount(held)?;
         all.truncate(most);
@@ -472,21 +470,32 @@ impl Client {
 
     /// The escrows and joint outputs that list the owner. An act takes them only by [`AuthorityAct::spend`].
     pub fn left_by(&self, act: &AuthorityAct) -> Result<Vec<Unspent>> {
-        let mut outputs = self.listing_owner(act)?;
+        let mut outputs = self.listing_owner(act)?.collect::<Result<Vec<_>>>()?.concat();
         outputs.retain(|it| it.spend.condition != Condition::Ed25519(act.from));
         Ok(outputs)
     }
 
-    fn owned_alone(&self, act: &AuthorityAct) -> Result<Vec<Unspent>> {
-        let mut outputs = self.listing_owner(act)?;
-        outputs.retain(|it| it.spend.condition == Condition::Ed25519(act.from));
+    /// The largest come first. It reads only until `most` of them cover the amount of the act.
+    fn owned_alone(&self, act: &AuthorityAct, most: usize) -> Result<Vec<Unspent>> {
+        let mut outputs = Vec::<Unspent>::new();
+        for page in self.listing_owner(act)? {
+            let own = page?.into_iter();
+            outputs.extend(own.filter(|it| it.spend.condition == Condition::Ed25519(act.from)));
+            outputs.sort_by_key(|output| std::cmp::Reverse(output.amount));
+            if act.amount.is_some_and(|amount| sum(&outputs[..most.min(outputs.len())]) >= amount) {
+                break;
+            }
+        }
         Ok(outputs)
     }
 
-    fn listing_owner(&self, act: &AuthorityAct) -> Result<Vec<Unspent>> {
+    fn listing_owner(
+        &self,
+        act: &AuthorityAct,
+    ) -> Result<impl Iterator<Item = Result<Vec<Unspent>>> + use<>> {
         let pages =
             self.unspent_pages_where(&act.from, Some(&act.asset), self.current_height()?, |_| true);
-        Ok(pages.collect::<Result<Vec<_>>>()?.into_iter().flatten().map(|it| it.output).collect())
+        Ok(pages.map(|page| Ok(page?.into_iter().map(|it| it.output).collect())))
     }
 }
 
@@ -546,7 +555,8 @@ impl Shards {
             {
                 return Ok(vec![shard.answered(earlier)]);
             }
-            let held = sum(&shard.owned_alone(&local).map_err(|it| shard.needed(it))?);
+            let held =
+                sum(&shard.owned_alone(&local, usize::MAX).map_err(|it| shard.needed(it))?);
             holding.push((shard, local, held));
         }
         match (act.named, act.amount) {
