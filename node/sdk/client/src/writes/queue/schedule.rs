@@ -32,11 +32,11 @@ const STALLED_AFTER: Duration = Duration::from_millis(2);
 
 /// The longest time for which a read or a list waits for other rounds. Without it, a write would miss a slow block and
 /// wait for the next.
-const GATHER_MAX: Duration = Duration::from_millis(10);
+const GATHER_MAX: Duration = Duration::from_millis(30);
 
 /// The longest time for which a read waits until the callers of the last rounds have called again. Otherwise the
-/// fastest of them would get a block to itself.
-const REJOIN_MAX: Duration = Duration::from_millis(20);
+/// fastest of them would get a block to itself. It is also at most half of the time that those rounds took.
+const REJOIN_MAX: Duration = Duration::from_millis(40);
 
 #[derive(Default)]
 pub(super) struct Schedule {
@@ -200,7 +200,7 @@ impl Schedule {
             self.awaited_calls = 0;
         }
         self.awaited_calls += self.calls.release(ended.first_call, now);
-        self.awaited_until = self.awaited_until.max(now + (ended.duration / 4).min(REJOIN_MAX));
+        self.awaited_until = self.awaited_until.max(now + (ended.duration / 2).min(REJOIN_MAX));
         ended.answers
     }
 
