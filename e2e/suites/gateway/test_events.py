@@ -223,6 +223,19 @@ class Events(Shipping):
         self.ship("quoted", cut, "seq", "&list=items")
         self.assertEqual(len(self.stand_ins("quoted")), len(found))
 
+    def test_an_erased_stand_in_does_not_return_in_another(self) -> None:
+        self.declared("refused", erasure={"by": ["issuer"]}, data_schema={"properties": {"level": {"enum": ["info"]}}})
+        secret = json.dumps({"seq": 0, "level": "debug", "user": "SECRET"})
+        self.ship("refused", secret, "seq")
+        [row] = self.items("assets", **{"class": "refused"})
+        self.erase(row["id"])
+        others = "\n".join(json.dumps({"seq": seq, "level": "debug"}) for seq in range(1, 106))
+        for body in (f"{others}\n{secret}", f"[INFO] {secret}") * 2:
+            self.ship("refused", body, "seq")
+        found = self.stand_ins("refused")
+        self.assertEqual(len(found), 102)
+        self.assertNotIn("SECRET", json.dumps(found))
+
     def test_an_erased_record_of_otlp_does_not_return_when_it_is_observed_again(self) -> None:
         self.declared("observed", erasure={"by": ["issuer"]})
 

@@ -11,7 +11,7 @@ mod stand_in;
 mod stream;
 mod writer;
 
-use std::{borrow::Cow, iter, mem};
+use std::{borrow::Cow, collections::HashSet, iter, mem};
 
 use axum::http::{HeaderMap, header::CONTENT_TYPE};
 use cairn_client::{
@@ -21,6 +21,7 @@ use cairn_client::{
         json::{self, JsonError, Strictness, Value},
         limits::TRANSACTION_BYTES_MAX,
     },
+    writes::NameUse,
 };
 use sha2::{Digest, Sha256};
 
@@ -30,7 +31,7 @@ use self::{
     otlp::Encoding,
     redaction::Redaction,
     stand_in::StandIn,
-    writer::{Event, Outcome, Writer},
+    writer::{Event, Outcome, Traces, Writer},
 };
 use super::Answer;
 use crate::{
@@ -75,6 +76,17 @@ enum Known {
     Nothing,
     /// It is a piece of a broken text, and may have about so many events.
     Piece { events: usize, is_first: bool },
+}
+
+impl Known {
+    /// The JSON object with the fields of an entry's text. It may be empty.
+    fn fields<'a>(&'a self, text: &'a [u8]) -> &'a [u8] {
+        match self {
+            Self::Fields => text,
+            Self::Legible(fields) => fields.as_bytes(),
+            Self::Nothing | Self::Piece { .. } => &[],
+        }
+    }
 }
 
 /// An event that is read, and not committed.
@@ -194,7 +206,7 @@ impl<'a, 'call> Delivery<'a, 'call> {
         for (number, Entry { mut text, fault, known }) in (1..).zip(entries) {
             let event = fault.map_or_else(|| self.event(&text), Err);
             if event.is_err() && !self.id_fields.is_empty() {
-                redaction.apply(&mut text, |object| self.event(object).ok()?.id, &self.writer)?;
+                redaction.apply(&mut text, |object| self.traces(object), &self.writer)?;
             }
             bytes += text.len();
             if let Known::Legible(fields) = &known {
@@ -233,13 +245,18 @@ impl<'a, 'call> Delivery<'a, 'call> {
             return Err(Error::from(PaymentError::RequestEnded).into());
         }
         let events = Vec::from_iter(part.iter().filter_map(|pending| pending.event.as_ref().ok()));
-        let mut outcomes = self.writer.commit_events(&events)?.into_iter();
-        for Pending { number, text, known, event } in part {
+        let mut written = self.writer.commit_events(&events)?.into_iter();
+        let outcomes = Vec::from_iter(part.iter().map(|pending| match &pending.event {
+            Ok(_) => written.next().expect("each event has an outcome"),
+            Err(fault) => Outcome::Refused(fault.clone()),
+        }));
+        let with_stand_ins = self.with_own_stand_ins(&part, &outcomes)?;
+        for (Pending { number, mut text, known, event }, outcome) in part.into_iter().zip(outcomes)
+        {
             let lacks_id = event.as_ref().is_ok_and(|event| event.id.is_none());
-            let outcome = match event {
-                Ok(_) => outcomes.next().expect("each event has an outcome"),
-                Err(fault) => Outcome::Refused(fault),
-            };
+            if self.faults.is_full() && with_stand_ins.contains(&number) {
+                text.to_mut().fill(b'*');
+            }
             match outcome {
                 Outcome::Written => {
                     self.written += 1;
@@ -251,6 +268,46 @@ impl<'a, 'call> Delivery<'a, 'call> {
             }
         }
         Ok(())
+    }
+
+    /// The numbers of the refused events that have or had stand-ins of their own. The stand-in for all faults beyond the
+    /// limit must not quote them, so this is empty while the limit is not reached.
+    fn with_own_stand_ins(
+        &self,
+        part: &[Pending<'_>],
+        outcomes: &[Outcome],
+    ) -> Result<HashSet<usize>, Rejection> {
+        let faulty = part
+            .iter()
+            .zip(outcomes)
+            .filter(|(_, outcome)| matches!(outcome, Outcome::Refused(_) | Outcome::Incomparable));
+        if self.faults.problems.len() + faulty.clone().count() <= FAULTS_MAX {
+            return Ok(HashSet::new());
+        }
+        let named = faulty.filter_map(|(Pending { number, text, known, .. }, _)| {
+            Some((*number, self.own_name(&StandIn::quoting(text, known.fields(text)))?))
+        });
+        let (numbers, names): (Vec<_>, Vec<_>) = named.unzip();
+        let uses = self.writer.name_uses(&Vec::from_iter(&names))?;
+        let used = numbers.into_iter().zip(uses).filter(|(_, it)| *it != NameUse::Unused);
+        Ok(used.map(|(number, _)| number).collect())
+    }
+
+    /// `None` unless the object is an event with an id.
+    fn traces(&self, object: &[u8]) -> Option<Traces> {
+        let id = self.event(object).ok()?.id?;
+        Some(Traces { id, stand_in: self.own_name(&StandIn::quoting(object, object)) })
+    }
+
+    /// The key of the stand-in for one event with a legible id. It holds in any body.
+    fn own_name(&self, stand_in: &StandIn) -> Option<NamedRequest> {
+        let fields = stand_in.fields();
+        let id = id_of(&parse(fields.as_bytes()).ok()?, self.writer.class, &self.id_fields)?;
+        Some(self.stand_in_name(&format!("{id}\n{}", stand_in.digest())))
+    }
+
+    fn stand_in_name(&self, text: &str) -> NamedRequest {
+        NamedRequest::new(format!("stand-in {}", self.writer.keyed_hash(text)), "stand-in")
     }
 
     /// The event may be an erased one, so its stand-in gets a keyed hash in place of its text.
@@ -286,16 +343,10 @@ impl<'a, 'call> Delivery<'a, 'call> {
         let class = self.writer.class;
         let body = Hash(Sha256::digest(self.call.request.body()).into());
         let key = |stand_in: &StandIn| {
-            let fields = stand_in.fields();
-            let id =
-                parse(fields.as_bytes()).ok().and_then(|it| id_of(&it, class, &self.id_fields));
             let StandIn { number, bytes, .. } = stand_in;
             // A redaction changes the digest of a broken text, and keeps its size.
-            let hash = self.writer.keyed_hash(&match id {
-                Some(id) => format!("{id}\n{}", stand_in.digest()),
-                None => format!("{} {body} {number} {bytes}", class.unwrap_or("")),
-            });
-            NamedRequest::new(format!("stand-in {hash}"), "stand-in")
+            let in_body = || format!("{} {body} {number} {bytes}", class.unwrap_or(""));
+            self.own_name(stand_in).unwrap_or_else(|| self.stand_in_name(&in_body()))
         };
         let has_ids = !self.id_fields.is_empty();
         let keyed = stand_ins.iter().map(|stand_in| (stand_in, has_ids.then(|| key(stand_in))));

@@ -27,16 +27,12 @@ pub(super) struct Problem {
 
 impl Faults {
     pub(super) fn note(&mut self, number: usize, text: &[u8], known: &Known, fault: &Rejection) {
-        let fields: &[u8] = match known {
-            Known::Fields => text,
-            Known::Legible(fields) => fields.as_bytes(),
-            Known::Nothing | Known::Piece { .. } => &[],
-        };
+        let fields = known.fields(text);
         if let Some(rest) = &mut self.rest {
             rest.add(text);
         } else if matches!(known, Known::Piece { is_first: false, .. }) {
             self.waiting.push(StandIn::of(number, text, fields, fault));
-        } else if self.problems.len() < FAULTS_MAX {
+        } else if !self.is_full() {
             let stand_in = StandIn::of(number, text, fields, fault);
             let (code, detail) = (stand_in.code.clone(), stand_in.detail.clone());
             self.problems.push(Problem { number, code, detail });
@@ -51,6 +47,11 @@ impl Faults {
             stand_in.estimate(*events);
             self.events += events - 1;
         }
+    }
+
+    /// Whether further faults share one stand-in.
+    pub(super) fn is_full(&self) -> bool {
+        self.problems.len() >= FAULTS_MAX
     }
 
     /// The stand-ins to commit after a part of the body: none, unless so many wait that memory would grow with the body.

@@ -5,7 +5,10 @@ use std::{borrow::Cow, ops::Range};
 
 use serde::{Deserialize, de::IgnoredAny};
 
-use super::{PART_BYTES_MAX, TEXT_BYTES_MAX, ids::EventId, stream, writer::Writer};
+use super::{
+    PART_BYTES_MAX, TEXT_BYTES_MAX, stream,
+    writer::{Traces, Writer},
+};
 use crate::{rejection::Rejection, schema::WRITES_MAX};
 
 /// Any object may be an event, so nested ones are read several times. The search ends after so many times the body.
@@ -31,7 +34,7 @@ impl<'a> Redaction<'a> {
     pub(super) fn apply(
         &mut self,
         text: &mut Cow<'_, [u8]>,
-        id_of: impl Fn(&[u8]) -> Option<EventId>,
+        traces_of: impl Fn(&[u8]) -> Option<Traces>,
         writer: &Writer<'_, '_>,
     ) -> Result<(), Rejection> {
         if !self.body.as_ptr_range().contains(&text.as_ptr()) {
@@ -41,8 +44,9 @@ impl<'a> Redaction<'a> {
         let end = start + text.len();
         self.at = self.at.max(start);
         while self.at < end {
-            let (places, ids): (Vec<_>, Vec<_>) = self.next_events(&id_of).into_iter().unzip();
-            let places = places.into_iter().zip(writer.has_events(&ids)?);
+            let (places, events): (Vec<_>, Vec<_>) =
+                self.next_events(&traces_of).into_iter().unzip();
+            let places = places.into_iter().zip(writer.has_events(&events)?);
             self.known.extend(places.filter_map(|(place, is_known)| is_known.then_some(place)));
         }
         self.known.retain(|place| place.end > start);
@@ -55,18 +59,18 @@ impl<'a> Redaction<'a> {
     /// As many as are looked up together.
     fn next_events(
         &mut self,
-        id_of: impl Fn(&[u8]) -> Option<EventId>,
-    ) -> Vec<(Range<usize>, EventId)> {
+        traces_of: impl Fn(&[u8]) -> Option<Traces>,
+    ) -> Vec<(Range<usize>, Traces)> {
         let limit = self.body.len().min(self.at + PART_BYTES_MAX);
         let mut events = Vec::new();
         while self.at < limit && events.len() < WRITES_MAX {
             let start = self.at;
             self.at += 1;
             if let Some(object) = self.object_at(start)
-                && let Some(id) = id_of(object)
+                && let Some(traces) = traces_of(object)
             {
                 self.at = start + object.len();
-                events.push((start..self.at, id));
+                events.push((start..self.at, traces));
             }
         }
         events

@@ -87,27 +87,32 @@ pub(super) enum Form {
 impl StandIn {
     /// `fields` is the event, or an object with its legible fields, or empty.
     pub(super) fn of(number: usize, text: &[u8], fields: &[u8], fault: &Rejection) -> Self {
-        let mut room = FIELDS_BYTES_MAX;
-        let fields = short_members(fields, DEPTH_MAX, &mut room).unwrap_or_default();
         Self {
-            fields,
+            number,
             code: fault.0.code.as_str().to_owned(),
-            ..Self::of_rest(number, text, fault)
+            detail: json::truncated(&fault.0.detail, DETAIL_BYTES_MAX).to_owned(),
+            ..Self::quoting(text, fields)
         }
     }
 
     /// One for this event and all that [`Self::add`] gives it.
     pub(super) fn of_rest(number: usize, text: &[u8], fault: &Rejection) -> Self {
+        Self { code: TOO_MANY_FAULTS.to_owned(), ..Self::of(number, text, &[], fault) }
+    }
+
+    /// The part of [`Self::of`] on which its key depends.
+    pub(super) fn quoting(text: &[u8], fields: &[u8]) -> Self {
+        let mut room = FIELDS_BYTES_MAX;
         let mut stand_in = Self {
-            number,
-            code: TOO_MANY_FAULTS.to_owned(),
-            detail: json::truncated(&fault.0.detail, DETAIL_BYTES_MAX).to_owned(),
+            number: 0,
+            code: String::new(),
+            detail: String::new(),
             events: 1,
             is_estimated: false,
             bytes: 0,
             hasher: Sha256::new(),
             beginning: Vec::new(),
-            fields: Members::new(),
+            fields: short_members(fields, DEPTH_MAX, &mut room).unwrap_or_default(),
         };
         stand_in.append(text);
         stand_in

@@ -45,6 +45,12 @@ pub(super) struct Event {
     pub(super) id: Option<EventId>,
 }
 
+/// The keys under which the ledger may have an event.
+pub(super) struct Traces {
+    pub(super) id: EventId,
+    pub(super) stand_in: Option<NamedRequest>,
+}
+
 /// What the ledger has made of an event or a stand-in.
 pub(super) enum Outcome {
     Written,
@@ -149,11 +155,16 @@ impl<'a, 'call> Writer<'a, 'call> {
     }
 
     /// Whether the ledger has or had each event. One that cannot be compared counts, as in [`Outcome::Incomparable`].
-    pub(super) fn has_events(&self, ids: &[EventId]) -> Result<Vec<bool>, Rejection> {
-        let uses =
-            self.name_uses(&Vec::from_iter(ids.iter().flat_map(|id| [&id.name, &id.former_name])))?;
-        let has = |uses: &[NameUse; 2]| {
-            !matches!(uses, [NameUse::Unused, NameUse::Unused | NameUse::OtherRequest])
+    pub(super) fn has_events(&self, events: &[Traces]) -> Result<Vec<bool>, Rejection> {
+        let names = events.iter().flat_map(|Traces { id, stand_in }| {
+            [&id.name, stand_in.as_ref().unwrap_or(&id.name), &id.former_name]
+        });
+        let uses = self.name_uses(&Vec::from_iter(names))?;
+        let has = |uses: &[NameUse; 3]| {
+            !matches!(
+                uses,
+                [NameUse::Unused, NameUse::Unused, NameUse::Unused | NameUse::OtherRequest]
+            )
         };
         Ok(uses.as_chunks().0.iter().map(has).collect())
     }
@@ -176,7 +187,7 @@ impl<'a, 'call> Writer<'a, 'call> {
     }
 
     /// What has used each name on the shards that can have events of the class.
-    fn name_uses(&self, names: &[&NamedRequest]) -> Result<Vec<NameUse>, Rejection> {
+    pub(super) fn name_uses(&self, names: &[&NamedRequest]) -> Result<Vec<NameUse>, Rejection> {
         let mut uses = vec![NameUse::Unused; names.len()];
         if names.is_empty() {
             return Ok(uses);
