@@ -277,11 +277,13 @@ pub(super) fn written_data(columns: &[Column], row: &Row) -> Result<Json, String
     data_by(columns, |column| Kind::Text.json(row.cell(column.at)))
 }
 
-/// The texts of the cells that are no fields.
-pub(super) fn left_out(columns: &[Column], row: &Row) -> Vec<String> {
+/// The texts of the row `as_read` that no field of `row` has.
+pub(super) fn left_out(columns: &[Column], row: &Row, as_read: &Row) -> Vec<String> {
     let is_field =
         |at: usize| columns.iter().any(|column| column.at == at && !column.path.is_empty());
-    row.filled().filter(|(at, _)| !is_field(*at)).map(|(_, cell)| cell.shown().to_owned()).collect()
+    let texts = as_read.filled().map(|(at, cell)| (at, cell.shown()));
+    let lost = texts.filter(|(at, text)| !is_field(*at) || row.cell(*at).shown() != *text);
+    lost.map(|(_, text)| text.to_owned()).collect()
 }
 
 /// The data that earlier releases made of the row: they left more dates as text, and dropped the zeros of `12.00`.

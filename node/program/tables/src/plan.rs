@@ -209,13 +209,15 @@ impl Plan {
         let payout =
             options.is_payout().then(|| payouts::survey(&mut table, skipped, options, doubts));
         let payout = payout.transpose()?.unwrap_or_default();
+        // `--number` removes currencies from the cells.
+        let as_read = (!options.number.is_empty()).then(|| table.grid.rows.clone());
         let columns = columns::decide(&mut table, options, doubts)?;
         if table.grid.rows.is_empty() && doubts.is_empty() {
             return Err("--last, --skip or --hidden leaves no row with an asset".to_owned());
         }
         let mut assets = Vec::with_capacity(table.grid.rows.len());
         let mut empty = Vec::new();
-        for row in &table.grid.rows {
+        for (at, row) in table.grid.rows.iter().enumerate() {
             let data = columns::data(&columns, row);
             let data = data.map_err(|why| format!("row {}: {why}", row.number))?.to_string();
             if data == "{}" && !options.is_payout() && !options.keeps(row.number) {
@@ -228,7 +230,8 @@ impl Plan {
             let earlier = earlier.filter(|it| *it != asset.data);
             let earlier = earlier.map(|data| Box::new(Asset { data, ..asset.clone() }));
             let written = columns::written_data(&columns, row).unwrap_or_default().to_string();
-            let left_out = columns::left_out(&columns, row);
+            let left_out =
+                columns::left_out(&columns, row, as_read.as_ref().map_or(row, |it| &it[at]));
             assets.push(Asset { earlier, written, left_out, ..asset });
         }
         if doubts.is_empty() && !empty.is_empty() {
