@@ -246,6 +246,9 @@ def test_an_unknown_outcome_has_the_key_to_repeat_the_call(client, alice, bob, p
 
 def test_a_validator_cannot_redirect_the_change(alice, bob, points):
     def share(path, status, body):
+        # Only the list of outputs names conditions.
+        if "/funds" in path:
+            return 404, b"{}"
         page = json.loads(body)
         for it in page.get("items", []):
             owners = [{"public_key": key.public} for key in (alice, bob)]

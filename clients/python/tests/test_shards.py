@@ -142,9 +142,9 @@ def test_the_key_of_an_unknown_outcome_leads_back_to_its_shard(shards, monkeypat
     payment, send, methods = Transfer(asset, to={bob.public: 7}), httpx.Client.send, []
 
     def cut_after_the_write(client, request, **settings):
-        methods.append(request.method)
+        methods.append((request.method, request.url.path))
         answer = send(client, request, **settings)
-        if "POST" in methods:
+        if ("POST", "/api/v2/transactions") in methods:
             answer.close()
             raise httpx.ReadError("cut")
         return answer
