@@ -505,10 +505,10 @@ pub struct ChainSpec {
     #[x_kube(validation = rules::chain_id())]
     pub chain_id: Option<String>,
     /// Approves an upgrade of the chain's rules to this version. Without a value the protocol stays as it is, and a
-    /// chain never returns to an earlier one. A new chain has 6, and a lower number is refused for it. Before 6, the
+    /// chain never returns to an earlier one. A new chain has 7, and a lower number is refused for it. Before 6, the
     /// operator holds a change of the image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 6))]
+    #[schemars(range(min = 1, max = 7))]
     pub protocol: Option<u8>,
 }
 

@@ -22,10 +22,12 @@ impl Protocol {
     pub const V5: Self = Self(5);
     /// Data has any names, classes limit their receivers and conserve amounts, and an authority withdraws attestations.
     pub const V6: Self = Self(6);
-    /// The protocol of new chains and of upgrades, unless another is asked for: the last one whose rules are final.
-    pub const DEFAULT: Self = Self::V6;
+    /// A key lets another key sign for it, refunds and recalls are terms, and a part does not outlive its parent.
+    pub const V7: Self = Self(7);
+    /// The protocol of new chains and of upgrades, unless another is asked for.
+    pub const DEFAULT: Self = Self::V7;
     /// The last protocol that this program supports.
-    pub const NEWEST: Self = Self::V6;
+    pub const NEWEST: Self = Self::V7;
 
     /// The protocol with this number, supported or not.
     pub const fn of(number: u16) -> Self {
@@ -212,6 +214,26 @@ impl Protocol {
     /// Whether all validators run a program whose answers have the status of assets.
     pub fn certifies_status(self) -> bool {
         self >= Self::V6
+    }
+
+    /// A key can let another key sign for it: for good, or as an allowance.
+    pub fn delegates_signing(self) -> bool {
+        self >= Self::V7
+    }
+
+    /// A refund names its payment in a term, and all refunds together return at most the payment.
+    pub fn bounds_refunds(self) -> bool {
+        self >= Self::V7
+    }
+
+    /// A freeze names its recall in a term.
+    pub fn has_recalls(self) -> bool {
+        self >= Self::V7
+    }
+
+    /// A part expires no later than its parents.
+    pub fn bounds_expiry_of_parts(self) -> bool {
+        self >= Self::V7
     }
 }
 
