@@ -1,7 +1,8 @@
 """A federation of 0.4.0 upgrades one validator at a time, while a client writes.
 
 The writes must go on while each validator is down, so every mix of the two programs forms a quorum. Nothing may be
-lost. Each validator closes its API with its upgrade, as docs/guides/upgrade.md says.
+lost. Each validator closes its API with its upgrade, as docs/guides/upgrade.md says. Then the members vote for the next
+protocol.
 
 Usage: upgrade.py RELEASED NEW [--base-port PORT] [--store embedded|tikv]
 It needs clients/python/src and e2e/suites/backup in PYTHONPATH: `make test-upgrade` sets that.
@@ -279,6 +280,21 @@ def check_signatures(validator: Validator, trust: Trust) -> None:
         client.certified(f"assets/{asset}", trust, max_age_ms=PATIENCE_S * 1000)
 
 
+def upgrade_protocol(validators: list[Validator], program: str) -> None:
+    for validator in validators:
+        key = validator.home.parent / f"members/{validator.home.name}.key"
+        flags = (f"--key={key}", f"--url={validator.url}")
+        subprocess.run(
+            [program, "federation", "upgrade", *flags],
+            env=os.environ | {"CAIRN_API_KEY": validator.api_key},
+            check=True,
+        )
+    until(
+        "all have the next protocol",
+        lambda: all(it.status().get("protocol") == PROTOCOL + 1 for it in validators),
+    )
+
+
 def upgrade(
     stack: ExitStack, folder: Path, store: str, arguments: argparse.Namespace
 ) -> None:
@@ -306,6 +322,8 @@ def upgrade(
             for log in validator.home.glob("start-*.log"):
                 for alarm in ("STORE_ROLL", "lost its state", "is damaged"):
                     assert alarm not in log.read_text(), (log, alarm)
+        upgrade_protocol(validators, new)
+        writer.wait_for_more()
     for _ in range(KEPT_BLOCKS):
         writer.write(creations=1, transfers=4)
     for validator in validators:

@@ -115,6 +115,7 @@ LOADS: dict[str, Callable[[Caller], Prepared]] = {
     "256-payers": Payments(callers=256, payers=256),
     "10000-payers": Payments(callers=64, payers=10_000),
     "lists-1000-payers": Payments(callers=1, payers=1000, per_call=1000),
+    "lists-new-payers": Payments(callers=1, payers=10_000, per_call=1000),
     "recall": recall,
     "updates": updates,
     "one-payer": Payments(callers=64, payers=1),

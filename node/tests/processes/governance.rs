@@ -258,7 +258,7 @@ fn a_federation_of_one_or_two_admits_another_member() {
             let said = shell.fails(1, &line);
             assert!(said.contains("no election can change it in protocol 2: upgrade"), "{said}");
             (0..founders).for_each(|at| drop(by(&shell, at, &["upgrade"])));
-            until("it is upgraded", || nodes[0].status().filter(|it| it["protocol"] == 6));
+            until("it is upgraded", || nodes[0].status().filter(|it| it["protocol"] == 7));
         }
         let election = by(&shell, 0, &add);
         for at in 1..founders {
@@ -278,17 +278,17 @@ fn a_file_of_founders_keeps_the_protocol_with_which_it_was_begun() {
     let shell = Shell::offline(&scratch.0);
     // Earlier programs have written these files. That of protocol 2 names none.
     for (name, field, protocol) in
-        [("new", r#""protocol": 6,"#, 6), ("fourth", r#""protocol": 4,"#, 4), ("second", "", 2)]
+        [("new", r#""protocol": 7,"#, 7), ("fourth", r#""protocol": 4,"#, 4), ("second", "", 2)]
     {
         let file = format!("{name}.federation");
         let home = format!("{name}-bob");
         let init = ["init", name, "--members", "2", "--as", "alice", "--address", "a.example"];
         shell.says(&[&["federation"], &init[..], &["--home", name]].concat());
         let written = fs::read_to_string(scratch.0.join(&file)).unwrap();
-        fs::write(scratch.0.join(&file), written.replace(r#""protocol": 6,"#, field)).unwrap();
+        fs::write(scratch.0.join(&file), written.replace(r#""protocol": 7,"#, field)).unwrap();
         let own = ["--as", "bob", "--address", "b.example", "--home", &home];
         let said = shell.says(&[&["federation", "join", &file], &own[..]].concat());
-        assert_eq!(said.contains("cairn federation upgrade"), protocol < 6, "{said}");
+        assert_eq!(said.contains("cairn federation upgrade"), protocol < 7, "{said}");
         let genesis = fs::read_to_string(scratch.0.join(home).join("genesis.json")).unwrap();
         assert_eq!(Genesis::from_json(&genesis).unwrap().protocol(), protocol);
     }

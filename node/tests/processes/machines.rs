@@ -73,7 +73,7 @@ fn members_found_a_federation_by_a_file_that_goes_around() {
     nodes[1].commits();
     let status =
         until("the first block is reported", || nodes[1].status().filter(|it| it["height"] != 0));
-    assert_eq!(status["protocol"], 6);
+    assert_eq!(status["protocol"], 7);
 
     // A consensus key at the wrong place is named, not replaced by another one.
     let node = &mut nodes[3];

@@ -74,11 +74,11 @@ fn a_program_stops_before_a_protocol_that_it_does_not_support() {
     let node = &mut federation.nodes[0];
     node.commits();
     let member = keys::read(&node.directory.join("member.key")).unwrap();
-    let consents = vec![Consent::new(federation.genesis.chain(), 7, true, &member)];
-    let upgrade = Upgrade { protocol: 7, consents }.transaction(Height(0), &member);
+    let consents = vec![Consent::new(federation.genesis.chain(), 8, true, &member)];
+    let upgrade = Upgrade { protocol: 8, consents }.transaction(Height(0), &member);
     Client::new().commit(node.api, &upgrade);
     assert_eq!(node.ended().code(), Some(16));
     let ended = node.fails();
     assert_eq!(ended.code, Some(16));
-    assert!(ended.said.contains("protocol 7 from block 3 on"), "{}", ended.said);
+    assert!(ended.said.contains("protocol 8 from block 3 on"), "{}", ended.said);
 }

@@ -111,7 +111,7 @@ const NEXT_STEPS: &[(Reason, &str)] = &[
     (Reason::AdmissionPending,      "nothing: the validators admit the key as soon as they have a quorum"),
     (Reason::NotAdmitted,           "do what the message says; the observers connect again by themselves"),
     (Reason::AdmissionRefused,      "correct spec.admittedObservers or spec.observers.keySecret, as the message says"),
-    (Reason::ProtocolTooOld,        "set spec.chain.protocol: 6, which on an existing chain approves an upgrade that cannot be taken back"),
+    (Reason::ProtocolTooOld,        "set spec.chain.protocol to what the condition names; on an existing chain that approves an upgrade that cannot be taken back"),
     (Reason::ObserverBehind,        "nothing, unless it stays: then give it more in spec.observers.resources, or a faster volume"),
     (Reason::ValidatorsUnreachable, "kubectl exec LEDGER-observers-0 -- cairn status has the reason for each validator; an unusual port has to be in spec.observers.egressPorts"),
     (Reason::NoReplicas,            "kubectl scale bcc LEDGER --replicas=1"),

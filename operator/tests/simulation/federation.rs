@@ -76,15 +76,15 @@ fn protocol(simulation: &Simulation) -> Option<u16> {
 
 #[test]
 fn a_new_chain_has_the_newest_protocol_and_an_earlier_one_is_refused() {
-    for chain in [json!({}), json!({ "protocol": 6 })] {
-        assert_eq!(protocol(&founded(chain)), Some(6));
+    for chain in [json!({}), json!({ "protocol": 7 })] {
+        assert_eq!(protocol(&founded(chain)), Some(7));
     }
-    let mut simulation = founded(json!({ "protocol": 5 }));
+    let mut simulation = founded(json!({ "protocol": 6 }));
     let said = says(&simulation, "Stalled", "True ProtocolTooOld: spec.chain.protocol");
     assert!(said.contains("remove this field") && simulation.objects.is_empty(), "{said}");
     edit(&mut simulation, "/chain/protocol", "null");
     restarts(&mut simulation);
-    assert_eq!(protocol(&simulation), Some(6));
+    assert_eq!(protocol(&simulation), Some(7));
 }
 
 #[test]

@@ -77,7 +77,7 @@ impl Namespace {
         let available = json!({
             "type": "Available", "status": "True", "reason": "", "message": "", "lastTransitionTime": "2030-01-01T00:00:00Z",
         });
-        self.clusters[shard]["status"] = json!({ "chainId": chain(shard), "protocol": 6, "openLinks": links, "conditions": [available] });
+        self.clusters[shard]["status"] = json!({ "chainId": chain(shard), "protocol": 7, "openLinks": links, "conditions": [available] });
         self.pass();
         assert_eq!(self.pass(), 0);
         ShardList::from_config_map(self.lists.first()?).map(|it| (it.shards.len(), it.keyed_shards))
@@ -126,18 +126,18 @@ fn a_shard_is_published_once_all_its_links_are_open_and_then_stays() {
 #[test]
 fn a_new_shard_waits_until_the_first_has_the_newest_protocol() {
     let mut namespace = Namespace::of_two_linked_shards();
-    namespace.clusters[0]["status"]["protocol"] = 5.into();
+    namespace.clusters[0]["status"]["protocol"] = 6.into();
     namespace.ledger.spec.shards = 3;
     namespace.pass();
     assert_eq!((namespace.clusters.len(), namespace.reason()), (2, "ProtocolTooOld"));
 
-    namespace.ledger.spec.template.chain.protocol = Some(6);
+    namespace.ledger.spec.template.chain.protocol = Some(7);
     namespace.pass();
     namespace.pass();
     assert_eq!((namespace.clusters.len(), namespace.reason()), (2, "UpgradePending"));
-    assert!(namespace.clusters.iter().all(|it| it["spec"]["chain"]["protocol"] == 6));
+    assert!(namespace.clusters.iter().all(|it| it["spec"]["chain"]["protocol"] == 7));
 
-    namespace.clusters[0]["status"]["protocol"] = 6.into();
+    namespace.clusters[0]["status"]["protocol"] = 7.into();
     namespace.pass();
     assert_eq!(namespace.clusters.len(), 3);
 }

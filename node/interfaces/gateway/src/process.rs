@@ -237,7 +237,7 @@ async fn show_health(State(health): State<Arc<Health>>, request: Request) -> Res
         }
         "/readyz" if *stop.borrow() => (StatusCode::SERVICE_UNAVAILABLE, "stopping\n"),
         "/readyz" if !health.has_answered.load(Relaxed) => {
-            (StatusCode::SERVICE_UNAVAILABLE, "no validator has answered yet\n")
+            (StatusCode::SERVICE_UNAVAILABLE, "no validator has answered with a quorum yet\n")
         }
         "/readyz" if shards.is_shard() => {
             return (StatusCode::SERVICE_UNAVAILABLE, format!("{NEEDS_LIST}\n")).into_response();

@@ -462,7 +462,7 @@ impl Client {
                 Err(untakeable(format!("{} has only {} of this asset", act.from, text(held)?)))
             }
             None => Err(untakeable(format!(
-                "the shares lie in so many outputs that one act takes at most {}",
+                "the shares lie in so many outputs that one act takes at most {}: take them in several acts",
                 text(sum(&all))?
             ))),
         }

@@ -192,7 +192,7 @@ fn take_part(
     notes += &Configuration::read(home)?.compare_port(address);
     if !genesis.rules().includes(Protocol::DEFAULT) {
         notes += &format!(
-            "The file was begun with protocol {}. Applications can write once each member has run `cairn federation upgrade`.\n",
+            "The file was begun with protocol {}. Before applications write, each member should run `cairn federation upgrade`.\n",
             genesis.rules()
         );
     }

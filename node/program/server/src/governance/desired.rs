@@ -201,7 +201,7 @@ mod tests {
             (format!("{all}color='red'"),                     Err("line 5"),                  "an unknown field"),
             ("protocol = 2".to_owned(),                       Ok(""),                         "only the protocol"),
             ("protocol = 2\n[v1]\n[v2]\n[v3]".to_owned(),     Ok("v4=0"),                     "protocol and validators"),
-            ("protocol = 9".to_owned(),                       Err("supports 1 to 6"),         "an unknown protocol"),
+            ("protocol = 9".to_owned(),                       Err("supports 1 to 7"),         "an unknown protocol"),
             ("protocol = 'two'".to_owned(),                   Err("is a number"),             "a word for the protocol"),
             (format!("{all}[protocol]"),                      Err("protocol is a new member"), "a validator of that name"),
             (String::new(),                                   Err("no validators"),           "half written"),
