@@ -154,6 +154,10 @@ bugs! {
     NumberTwice,
     /// A transaction is committed although a record that it has read has changed.
     ChangedReadCounts,
+    /// A part expires later than its parent.
+    PartOutlivesParent,
+    /// A recall freezes a part although its lot is not frozen.
+    RecallOfFreeLot,
     /// The parts of a split have more of a conserved field than their parents.
     SplitGains,
     /// The editors of a record's own version still revise it.

@@ -39,6 +39,9 @@ pub(crate) const LATER_TERMS_OF_TRANSFER: [&str; 3] = ["edit", "accept", "revers
 /// The term that protocol 6 adds to a CREATE.
 pub(crate) const ADMISSION: [&str; 1] = ["admission"];
 
+/// The term that protocol 7 adds to a freeze.
+pub(crate) const RECALL: [&str; 1] = ["recall"];
+
 /// The members of `metadata.$cairn` for registers. `Deserialize` is for displays, and checks less than the rules do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -63,6 +66,9 @@ pub struct RegisterTerms {
     /// Makes a statement of the authority freeze its subject, or end that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub freeze: Option<Freeze>,
+    /// In the freeze of an asset: the lot whose recall it belongs to, by its id at home.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recall: Option<TransactionId>,
     /// Makes a statement about an asset name its next custodian.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub custody: Option<Handover>,
@@ -207,6 +213,7 @@ impl RegisterTerms {
             &LATER_TERMS_OF_CREATE,
             &LATER_TERMS_OF_TRANSFER,
             &ADMISSION,
+            &RECALL,
         ]
         .iter()
         .any(|names| names.contains(&name))

@@ -16,6 +16,7 @@ mod erasures;
 mod exempt;
 mod groups;
 mod links;
+mod lots;
 mod metadata;
 mod motions;
 mod moves;

@@ -252,7 +252,10 @@ impl Parsed {
     /// parser can tell.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
-            _ if self.needs_protocol_6 => Protocol::V6,
+            Some(reserved) if self.needs_protocol_6 => {
+                reserved.earliest_protocol().max(Protocol::V6)
+            }
+            None if self.needs_protocol_6 => Protocol::V6,
             Some(reserved) => reserved.earliest_protocol(),
             None if self.is_salted => Protocol::V3,
             None if self.needs_protocol_2 => Protocol::V2,

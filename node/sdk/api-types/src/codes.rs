@@ -470,6 +470,9 @@ codes! {
         ParentNotRetired = "PARENT_NOT_RETIRED", 400,
             "No member of the group retires shares of a parent",
             "Add a TRANSFER that retires them";
+        PartExpiry = "PART_EXPIRY", 400,
+            "A part would expire later than one of its parents, or never",
+            "Give the part a class with `expires_field`, and the earliest expiry of its parents or an earlier one";
         PolicyNumber = "POLICY_NUMBER", 409,
             "The number is not that of the next policy",
             "Read the policy in force, and vote anew";
@@ -479,6 +482,9 @@ codes! {
         PolicyVoter = "POLICY_VOTER", 400,
             "The signer of a vote for a policy or for closing a class is no member, or has voted for it",
             "Vote once, with the member key of a validator";
+        RecallLot = "RECALL_LOT", 409,
+            "A freeze belongs to the recall of a lot that is not frozen",
+            "If the recall has not been ended on purpose, repeat it";
         RecordEditor = "RECORD_EDITOR", 400,
             "A record has editors and none of them has signed, or an editor does more than revise a record that has editors",
             "Sign with the key of a current editor, after the owner has accepted a version of the class with editors";

@@ -119,6 +119,8 @@ pub(super) const CODES: &[(u16, &str)] = &[
     (113, "RECORD_EDITOR"),
     (114, "REVERSAL_DONE"),
     (115, "CLASS_RECEIVER"),
+    (150, "RECALL_LOT"),
+    (151, "PART_EXPIRY"),
 ];
 
 pub(super) fn code_of(number: u16) -> &'static str {

@@ -142,6 +142,10 @@ pub enum Rule {
     ReversalDone = 114,
     /// A receiver has not signed, or is not admitted.
     ClassReceiver = 115,
+    /// A recall names a lot that is not frozen.
+    RecallLot = 150,
+    /// A part would expire later than a parent, or never.
+    PartExpiry = 151,
 }
 
 #[doc(hidden)]

@@ -33,6 +33,7 @@ impl RegisterTerms {
             unchanged: unchanged.unwrap_or_default(),
             authority: reserved.optional("authority", read_act)?,
             freeze: reserved.optional("freeze", read_freeze)?,
+            recall: reserved.optional("recall", |lot| lot.hash())?,
             custody: reserved.optional("custody", read_handover)?,
             custody_class: reserved.optional("custody_class", ClassReference::read_version)?,
             edit: reserved.optional("edit", read_edit)?,

@@ -127,11 +127,14 @@ impl Checker<'_, '_> {
             );
             return Err(Rule::AuthorityPower.at("metadata.$cairn.about.asset", why));
         }
+        if let Some(lot) = transaction.register_terms().and_then(|terms| terms.recall) {
+            self.check_recall(view, lot)?;
+        }
         self.check_next_number(view, transaction, FREEZE)
     }
 
     /// Whether an asset is unknown here, and a link could bring it.
-    fn may_still_arrive(&mut self, view: &View, asset: TransactionId) -> bool {
+    pub(super) fn may_still_arrive(&mut self, view: &View, asset: TransactionId) -> bool {
         self.registry.link_count(view) > 0
             && !view.is_committed(&asset)
             && !self.registry.is_voucher(view, asset)

@@ -51,7 +51,8 @@ impl Checker<'_, '_> {
         check_conflicts(index, member, taken)?;
         check_parents(member, members)?;
         self.check_with_members(view, member, members)?;
-        self.check_conserved(view, member, members)
+        self.check_conserved(view, member, members)?;
+        self.check_expiry_of_part(view, member)
     }
 }
 

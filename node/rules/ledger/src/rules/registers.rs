@@ -30,6 +30,7 @@ pub(super) fn add_reads(transaction: &Parsed, reserved: &Reserved, reads: &mut R
     if is_revision(transaction) {
         reads.outputs.push(Series::Acceptances(transaction.asset()).key(1));
     }
+    reads.transactions.extend(reserved.register.as_ref().and_then(|terms| terms.recall));
     if let Some(owned_in) = reserved.register.as_ref().and_then(|terms| terms.custody?.owned_in) {
         // An asset with a custodian has one share, so its transactions have one output.
         reads.outputs.push(OutputReference { transaction: owned_in, index: 0 });

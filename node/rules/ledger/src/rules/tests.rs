@@ -6,6 +6,7 @@ mod erased_blocks;
 mod erasures;
 mod exchange;
 mod exempt;
+mod lots;
 mod motions;
 mod protocol_6;
 mod records;

@@ -195,6 +195,9 @@ impl Reserved {
 
     /// The first protocol that certainly accepts these terms.
     pub(super) fn earliest_protocol(&self) -> Protocol {
+        if self.register.as_ref().is_some_and(|terms| terms.recall.is_some()) {
+            return Protocol::V7;
+        }
         // Every definition of a class counts, because it may use syntax that protocol 6 has added. Only the parser of
         // an earlier protocol could tell.
         let is_admission = self.register.as_ref().is_some_and(|terms| terms.admission.is_some());

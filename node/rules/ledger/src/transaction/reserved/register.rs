@@ -79,6 +79,12 @@ pub(super) fn check_terms(
     if register_terms.custody.is_some() && !matches!(terms.about, Some(Subject::Asset(_))) {
         return invalid("has `custody`, so it must be about an asset");
     }
+    if let Some(lot) = register_terms.recall {
+        let is_freeze = register_terms.freeze.as_ref().is_some_and(|freeze| freeze.frozen);
+        if !is_freeze || !matches!(terms.about, Some(Subject::Asset(part)) if part != lot) {
+            return invalid("has `recall`, so it must freeze another asset than that lot");
+        }
+    }
     // Without salt, two clients that make the same change would build the same transaction, and each would take its
     // commit for that of its own change. An erased revision has lost its salt with its data.
     if register_terms.revision.is_some() && !transaction.is_salted && !transaction.is_erased {

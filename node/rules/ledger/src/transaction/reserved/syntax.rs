@@ -15,8 +15,8 @@ use crate::{
     protocol::Protocol,
     refusal::{Refusal, SchemaFault},
     register::{
-        ADMISSION, LATER_TERMS_OF_CREATE, LATER_TERMS_OF_TRANSFER, RegisterTerms, TERMS_OF_CREATE,
-        TERMS_OF_TRANSFER,
+        ADMISSION, LATER_TERMS_OF_CREATE, LATER_TERMS_OF_TRANSFER, RECALL, RegisterTerms,
+        TERMS_OF_CREATE, TERMS_OF_TRANSFER,
     },
     terms::{ClassReference, Declares, Escrow, File, GroupMember, Subject, Terms},
     transaction::{Operation, Output, Parsed},
@@ -45,6 +45,7 @@ pub(super) fn check_names(
             names_if(protocol.has_registers(), &TERMS_OF_CREATE),
             names_if(protocol.has_living_registers(), &LATER_TERMS_OF_CREATE),
             names_if(protocol.limits_receivers(), &ADMISSION),
+            names_if(protocol.has_recalls(), &RECALL),
         ])?,
         Operation::Transfer => reserved.only_of(&[
             NAMES_IN_TRANSFER,
