@@ -184,6 +184,9 @@ class Caller:
         assert answer.status == 200, answer.text
         return answer.json
 
+    def open(self, name: str) -> Json:
+        return self.post("accounts", {"names": [name]})["items"][0]
+
     def create(self, issuer: str, amount: str, **more: Json) -> str:
         return str(
             self.post("assets", {"issuer": issuer, "data": {"name": "Points"}, "amount": amount} | more)["asset_id"]

@@ -103,7 +103,7 @@ class Api(unittest.TestCase):
 
     def test_a_mistake_is_refused_with_its_field(self) -> None:
         asset = self.api.create("errors", "10")
-        good, account = payment(asset, "errors", "ann", "1"), self.api.get("accounts/ann")
+        good, account = payment(asset, "errors", "ann", "1"), self.api.open("ann")
         for change, expected in [
             ({"ammount": "1"}, (400, "FIELD_UNKNOWN", "ammount")),
             ({"amount": 1}, (400, "FIELD_TYPE", "amount")),
@@ -260,7 +260,7 @@ class Api(unittest.TestCase):
         boat = self.api.post("records", {"class": "boat", "owner": "port", "data": {"n": 1}})["asset_id"]
         update = {"owner": "clerk", "data": {"n": 2}}
         self.assertEqual(self.api.ask("PUT", f"records/{boat}", update, If_Match='"1"').status, 200)
-        self.assertEqual(self.api.get(f"records/{boat}")["signers"], [self.api.get("accounts/clerk")["address"]])
+        self.assertEqual(self.api.get(f"records/{boat}")["signers"], [self.api.open("clerk")["address"]])
         self.assertEqual(self.api.get(f"assets/{boat}")["data"], {"n": 2})
         act = {"authority": "police", "reason": "stolen", "asset": boat}
         for route, body, flag in (
@@ -277,7 +277,7 @@ class Api(unittest.TestCase):
         self.assertEqual(
             run("gateway", "export", "leaver", "--config", self.folder / "gateway.toml", "--out", file).returncode, 0
         )
-        to = self.api.get("accounts/heir")["address"] + ":4"
+        to = self.api.open("heir")["address"] + ":4"
         self.assertEqual(
             run("asset", "transfer", "--asset", asset, "--to", to, "--key", file, "--url", self.url).returncode, 0
         )
@@ -303,7 +303,7 @@ class Api(unittest.TestCase):
         (self.folder / "kms.der").write_bytes(bytes.fromhex(f"302e020100300506032b657004220420{seed:064x}"))
         sign = "echo >>calls; cat >message; openssl pkeyutl -sign -rawin -keyform DER -inkey kms.der -in message"
         file.write_text(
-            f'public_key = "{self.api.get("accounts/kms")["public_key"]}"\ncommand = ["sh", "-c", "{sign}"]\n'
+            f'public_key = "{self.api.open("kms")["public_key"]}"\ncommand = ["sh", "-c", "{sign}"]\n'
         )
         config.write_text((self.folder / "gateway.toml").read_text() + '[accounts]\nkms = "kms.key"\n')
         moved = Caller(Replica(self.enterContext(ExitStack()), config, BASE_PORT + 14, self.url).port)

@@ -41,7 +41,7 @@ class Delivery(Shipping):
         for shipper in REPEATS:
             time.sleep(0.05)
             self.assertEqual(send(shipper).json["code"], "CLASS_UNKNOWN")
-        issuer = api.get("accounts/office")["address"]
+        issuer = api.open("office")["address"]
         self.declared("late", issuer_addresses=[issuer])
         for shipper in REPEATS:
             while (answer := send(shipper)).status != 200:

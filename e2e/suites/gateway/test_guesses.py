@@ -43,7 +43,7 @@ class Guesses(unittest.TestCase):
         parts, act = [{"data": {}, "amount": "10"}], {"authority": "court", "reason": "order"}
         ask = {
             "asset": self.asset,
-            "from_address": self.api.get("accounts/shop")["address"],
+            "from_address": self.api.open("shop")["address"],
             "to": "bank",
             "amount": "1",
         }
@@ -118,7 +118,7 @@ class Guesses(unittest.TestCase):
         self.api.post("transfers", self.payment)
         ask = {
             "asset": self.asset,
-            "from_address": self.api.get("accounts/shop")["address"],
+            "from_address": self.api.open("shop")["address"],
             "to": "bank",
             "amount": "1",
         }
@@ -184,7 +184,7 @@ class Guesses(unittest.TestCase):
             api.post("classes", {"name": name, "administrator": "clerks:bo", "unique": ["guest"]})
             api.post("assets", {"issuer": "clerks:bo", "class": name, "data": {"guest": "Meier"}})
             api.post("transfers", {"asset": f"{name}/Meier", "from": "clerks:bo", "to": "ann@a.example", "amount": "1"})
-            address = api.get("accounts/ann@a.example")["address"]
+            address = api.open("ann@a.example")["address"]
             replica.stop()
             found = [text in replica.log.read_text() for text in ("clerks:bo", "ann@a.example", "Meier", address)]
             self.assertEqual(found, [True, True, True, False] if setting == "true" else [False, False, False, True])

@@ -86,7 +86,7 @@ class Holds(Case):
             captured: self.api.post(f"holds/{captured}/capture", {"by": "shop", "amount": "2.5"})["transaction_id"],
             cancelled: self.api.post(f"holds/{cancelled}/cancel", {"by": "shop"})["transaction_id"],
         }
-        guest, bank = (self.api.get(f"accounts/{name}")["address"] for name in ("guest", "bank"))
+        guest, bank = (self.api.open(name)["address"] for name in ("guest", "bank"))
         act = ["authority", "reassign", f"--asset={self.asset}", f"--owner={guest}", f"--to={bank}", "--reason=order"]
         self.command("bank", *act, f"--spend={taken}:0", "--amount=all")
         expected = {captured: ("captured", "2.50"), cancelled: ("cancelled", None), taken: ("taken", None)}
@@ -120,6 +120,11 @@ class Holds(Case):
         by_receiver = self.expired_hold("20")
         listed = self.api.get(f"accounts/shop/holds?asset={self.asset}")["items"]
         self.assertEqual([hold["state"] for hold in listed], ["expired"] * 2)
+        self.hold("5")
+        free = {"asset_id": self.asset, "amount": "95.00", "expired_holds": "30.00", "held": "5.00"}
+        for path in ("accounts/guest/balances?", "balances?prefix=guest&"):
+            self.assertEqual(self.api.get(f"{path}asset={self.asset}")["items"], [free])
+        self.assertEqual(self.api.get(f"accounts/shop/balances?asset={self.asset}")["items"][0]["incoming"], "5.00")
         cancel = f"holds/{by_receiver}/cancel"
         self.assertEqual(self.callers["shop"].ask("POST", cancel, {"by": "shop"}).problem[1], "ESCROW_EXPIRED")
         first, again = (self.callers["both"].post(cancel, {"by": "shop"}, "late") for _ in range(2))
@@ -127,7 +132,7 @@ class Holds(Case):
         self.api.post(f"holds/{by_payer}/cancel", {"by": "guest"})
         states = [self.api.get(f"holds/{held}")["state"] for held in (by_payer, by_receiver)]
         self.assertEqual(states, ["returned", "cancelled"])
-        self.assert_balances("100.00", "100.00")
+        self.assert_balances("95.00", "100.00")
 
     def test_an_expired_hold_does_not_block_its_payer(self) -> None:
         kept = self.hold("10")
@@ -261,7 +266,7 @@ class OnShards(unittest.TestCase):
         keys = {name: config.with_name(f"{name}.key") for name in ("guest", "shop")}
         for name, key in keys.items():
             run("gateway", "export", name, f"--config={config}", f"--out={key}").check_returncode()
-        guest, shop = (api.get(f"accounts/{name}")["address"] for name in keys)
+        guest, shop = (api.open(name)["address"] for name in keys)
         as_guest = f"--key={keys['guest']}"
         asset = ledger.command("asset", "create", "--data={}", "--amount=100", "--shard=shard-1", as_guest)["asset_id"]
         ledger.command("asset", "move", asset, "--amount=50", "--to-ledger=shard-0", f"--to={guest}", as_guest)

@@ -71,7 +71,7 @@ class Names(WithLedger):
     def setUpClass(cls) -> None:
         cls.ledger = Ledger(cls.enterClassContext(ExitStack()), PORT, 1)
 
-    def test_a_mistyped_name_is_found_and_everything_moves_to_a_new_secret(self) -> None:
+    def test_a_mistyped_name_is_found_and_paid_back(self) -> None:
         config = configure(self.stack)
         first = self.serve(config)
         points, miles = first.create("treasury", "100"), first.create("airline", "50")
@@ -87,16 +87,6 @@ class Names(WithLedger):
         customers = old.get("balances?prefix=customers:")
         self.assertEqual({row["asset_id"]: row["amount"] for row in customers["items"]}, {points: "17", miles: "5"})
         self.assertEqual(customers["accounts"], 2)
-
-        before = old.get("balances")["items"]
-        for account in new.post("accounts", {"names": names(old)})["items"]:
-            for row in old.get(f"accounts/{account['name']}/balances")["items"]:
-                move = {"asset": row["asset_id"], "amount": row["amount"], "to_address": account["address"]}
-                if row["amount"] != "0":
-                    old.post("transfers", move | {"from": account["name"]})
-        self.assertEqual((names(new), new.get("balances")["items"]), (everybody, before))
-        self.assertLessEqual({row["amount"] for row in old.get("balances")["items"]}, {"0"})
-        self.assertEqual(counterparties(new, "treasury"), [[]], "the names of another secret")
 
     def test_two_replicas_keep_the_same_new_names_at_once(self) -> None:
         config = configure(self.stack)
@@ -185,35 +175,53 @@ class Names(WithLedger):
         self.assertEqual([len(output["metadata"]["encrypted"]) for output in outputs], [320, 320])
         return list(outputs)
 
-    def test_an_existing_gateway_keeps_no_names_until_it_is_told_to(self) -> None:
+    def test_only_a_post_gives_out_an_address_so_a_total_is_whole(self) -> None:
         config = configure(self.stack)
-        text = config.read_text()
-        config.write_text(text.replace("keep_names = true\n", ""))
-        old = self.serve(config)
+        api, replica, other = self.serve(config), self.serve(config, 1), self.serve(configure(self.stack), 2)
+        asset = other.create("payer", "100")
         height = request(PORT, "GET", "/api/v2/status").json["height"]
-        self.assertEqual(old.post("assets", {"issuer": "treasury", "data": {"a": 1}})["height"], height + 1)
-        self.assertEqual(old.ask("GET", "accounts").problem, (409, "NOT_POSSIBLE", None))
-        config.write_text(text)
-        new = self.serve(config, 1)
-        self.assertEqual(names(new), [])
-        for _ in range(2):
-            new.post("accounts", {"names": ["treasury", "treasury"]})
-        self.assertEqual(names(new), ["treasury"])
+        refusal = api.ask("GET", "accounts/customers:bob")
+        self.assertEqual(refusal.problem, (404, "ACCOUNT_UNKNOWN", "name"))
+        self.assertIn("POST /v1/accounts", refusal.json["detail"])
+        self.assertEqual(request(PORT, "GET", "/api/v2/status").json["height"], height)
+        bob = api.open("customers:bob")
+        self.assertEqual(replica.get("accounts/customers:bob"), bob)
+        other.post("transfers", {"asset": asset, "from": "payer", "to_address": bob["address"], "amount": "25"})
+        self.assertEqual(replica.get("balances?prefix=customers:")["items"], [{"asset_id": asset, "amount": "25"}])
+
+    def test_an_account_with_a_history_and_no_kept_name_stays_usable(self) -> None:
+        config = configure(self.stack)
+        config.write_text("keep_names = true\n" + config.read_text())
+        key = config.with_name("old.key")
+        run("gateway", "export", "old", f"--out={key}", f"--config={config}")
+        self.cairn("asset", "create", f"--key={key}", '--data={"a":1}', "--amount=5")
+        api = self.serve(config)
+        self.assertEqual((api.get("accounts/old")["unlisted"], names(api)), (True, []))
+        pay(api, api.get("accounts/old/balances")["items"][0]["asset_id"], "old", "new")
+        self.assertEqual(("unlisted" in api.get("accounts/old"), names(api)), (False, ["new", "old"]))
+
+    def test_a_balance_as_of_a_time_is_final_or_refused(self) -> None:
+        api = self.serve(configure(self.stack))
+        asset = api.create("ann", "10")
+        time_ms = request(PORT, "GET", "/api/v2/status").json["time_ms"]
+        paths = ["accounts/ann/balances", "balances"]
+        for path, end in [(paths[0], time_ms), (paths[0], "2999-01-01"), (paths[1], "2999-01-01")]:
+            self.assertEqual(api.ask("GET", f"{path}?until={end}").problem, (409, "NOT_FINAL", "until"))
+        self.assertFalse(api.get(f"accounts/ann/statement?until={time_ms}")["final"])
+        with ThreadPoolExecutor() as pool:
+            answers = [pool.submit(api.get, f"{path}?until={time_ms}") for path in paths]
+            api.post("accounts/ann/closed-keys", {"key": "end of day"})
+        self.assertEqual([it.result()["items"] for it in answers], [[{"asset_id": asset, "amount": "10"}]] * 2)
+        self.assertTrue(api.get(f"accounts/ann/statement?until={time_ms}")["final"])
 
     def test_payments_between_known_names_look_up_none(self) -> None:
-        config = configure(self.stack)
-        api = self.serve(config)
+        api = self.serve(configure(self.stack))
         asset = api.create("treasury", "100")
         pay(api, asset, "treasury", "customers:1")
-        config.write_text(config.read_text().replace("keep_names = true", "keep_names = false"))
-        lookups = []
-        for caller in (api, self.serve(config, 1)):
-            pay(caller, asset, "treasury", "customers:1")
-            before = metric(PORT + 2, LOOKUPS)
-            for _ in range(5):
-                pay(caller, asset, "treasury", "customers:1")
-            lookups.append(metric(PORT + 2, LOOKUPS) - before)
-        self.assertEqual(lookups[0], lookups[1])
+        before = metric(PORT + 2, LOOKUPS)
+        for _ in range(5):
+            pay(api, asset, "treasury", "customers:1")
+        self.assertLessEqual(metric(PORT + 2, LOOKUPS) - before, 5, "those of the idempotency keys")
 
     def test_entries_have_the_keys_that_ledgers_know(self) -> None:
         config = configure(self.stack)

@@ -68,8 +68,8 @@ class Offers(unittest.TestCase):
         self.seller, self.buyer = f"sellers:{name}", f"buyers:{name}"
         self.gold = self.sellers.create(self.seller, "10")
         self.fund(self.buyer)
-        self.seller_address = self.sellers.get(f"accounts/{self.seller}")["address"]
-        self.buyer_address = self.buyers.get(f"accounts/{self.buyer}")["address"]
+        self.seller_address = self.sellers.open(self.seller)["address"]
+        self.buyer_address = self.buyers.open(self.buyer)["address"]
         self.agreement = {
             "account": self.buyer,
             "gives": [{"asset": self.euro, "amount": "9.5"}],
@@ -182,7 +182,7 @@ class Offers(unittest.TestCase):
     def test_three_parties_sign_in_turn(self) -> None:
         self.fund("sponsor")
         request = self.request()
-        request["asks"].append(request["asks"][0] | {"from_address": self.buyers.get("accounts/sponsor")["address"]})
+        request["asks"].append(request["asks"][0] | {"from_address": self.buyers.open("sponsor")["address"]})
         request["writes"].append({"create_asset": {"issuer": self.seller, "data": {"note": "Deed"}}})
         partial = self.countersign(self.sellers.post("offers", request)["offer"]).json
         self.assertEqual((partial["state"], len(partial["missing_addresses"])), ("open", 1))
@@ -279,7 +279,7 @@ class Offers(unittest.TestCase):
         ask = {"asset": self.gold, "from_address": self.seller_address, "to": "fees", "amount": "1"}
         request = {"writes": [{"transfer": own}], "asks": [ask], "until": later(600)}
         self.assertEqual(self.till.ask("POST", "offers", request).status, 403, "two grants do not add up")
-        fees = self.buyers.get("accounts/fees")["address"]
+        fees = self.buyers.open("fees")["address"]
         offer = self.sellers.post("offers", self.request(to=None, to_address=fees))["offer"]
         self.assertEqual(self.countersign(offer, self.till).problem, forbidden)
         self.assertEqual(self.countersign(offer, self.trader).json["state"], "committed")
@@ -318,7 +318,7 @@ class OffersOnShards(unittest.TestCase):
             raise AssertionError(shard)
 
         gold, euro = create_on(first, sellers, "seller"), create_on(second, buyers, "buyer")
-        buyer = buyers.get("accounts/buyer")["address"]
+        buyer = buyers.open("buyer")["address"]
         request = {
             "writes": [{"transfer": {"asset": gold, "from": "seller", "to_address": buyer, "amount": "2"}}],
             "asks": [{"asset": euro, "from_address": buyer, "to": "seller", "amount": "3"}],

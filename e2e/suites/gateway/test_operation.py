@@ -132,7 +132,7 @@ class Operation(unittest.TestCase):
         claims = {"sub": "till", "scope": "pay"}
         token = issuer.token(**claims)
         till = Caller(replica.port, token, certificate)
-        until("the issuer's keys are known", lambda: till.ask("GET", "accounts/customers:1").status == 200)
+        until("the issuer's keys are known", lambda: till.ask("GET", "accounts/customers:1/balances").status == 200)
         asset = till.create("customers:1", "10")
         pay = {"asset": asset, "from": "customers:1", "to": "customers:2", "amount": "3"}
         till.post("transfers", pay)

@@ -132,7 +132,7 @@ class Payments(unittest.TestCase):
         part = {"data": {"n": 1}, "amount": "1"}
         split = {"asset": asset, "from": "shop:1", "amount": "1", "parts": [part]}
         payment = {"asset": asset, "from": "shop:1", "amount": "1"}
-        address = self.api.get("accounts/partner")["address"]
+        address = self.api.open("partner")["address"]
         self.assertEqual(self.halves.ask("POST", "splits", split).problem, (403, "FORBIDDEN", None))
         for path, body, field in [
             ("splits", split | {"issuer": "partner"}, "issuer"),

@@ -79,18 +79,18 @@ class Shards(unittest.TestCase):
         return asset
 
     def move(self, asset: str, owner: str, amount: int, shard: int) -> None:
-        to = self.api.get(f"accounts/{owner}")["address"]
+        to = self.api.open(owner)["address"]
         fields = [f"--to-ledger=shard-{shard}", f"--to={to}", f"--key={self.key_file(owner)}"]
         self.ledger.command("asset", "move", asset, amount, *fields)
 
     def spread(self, asset: str, owner: str) -> list[int]:
         """What an account has on each shard."""
-        key = self.api.get(f"accounts/{owner}")["public_key"]
+        key = self.api.open(owner)["public_key"]
         lists = [request(port, "GET", f"/api/v2/accounts/{key}/balances").json["items"] for port in self.ledger.ports]
         return [sum(int(row["own"]) for row in items if row.get("home", row)["asset_id"] == asset) for items in lists]
 
     def frozen(self, owner: str) -> list[bool]:
-        key = self.api.get(f"accounts/{owner}")["public_key"]
+        key = self.api.open(owner)["public_key"]
         path = f"/api/v2/classes/coin/freezes?public_key={key}"
         return [request(port, "GET", path).json["frozen"] for port in self.ledger.ports]
 
@@ -247,7 +247,7 @@ class Shards(unittest.TestCase):
         writes = [{"create_asset": {"issuer": "mint", "data": {}}, "idempotency_key": f"new-{at}"} for at in range(20)]
         body = {"atomic": False, "writes": writes}
         first = [item["result"] for item in self.api.post("writes", body)["items"]]
-        key = self.api.get("accounts/mint")["public_key"]
+        key = self.api.open("mint")["public_key"]
         for port in self.ledger.ports:
             self.assertTrue(request(port, "GET", f"/api/v2/accounts/{key}/balances").json["items"])
         older = self.config.with_name("older.json")
@@ -427,4 +427,5 @@ class Alone(unittest.TestCase):
         ann, bob, holds, cy = before
         ann, bob, cy = ([{"status": "unchecked"} | row for row in balances] for balances in (ann, bob, cy))
         self.assertEqual(read(), [ann, bob, holds, cy])
-        self.assertEqual(api.ask("GET", f"accounts/ann/balances?until={FAR}").problem[:2], (410, "PRUNED"))
+        start = "2020-01-01"
+        self.assertEqual(api.ask("GET", f"accounts/ann/balances?until={start}").problem[:2], (410, "PRUNED"))

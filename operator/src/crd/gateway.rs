@@ -50,10 +50,6 @@ pub struct LedgerGatewaySpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     pub grants: Vec<GatewayGrant>,
-    /// Whether the ledger keeps the names of accounts, encrypted, so that the gateway can list them. An image without
-    /// this setting ignores it. True by default.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub keep_names: Option<bool>,
     /// A Secret of type kubernetes.io/tls. Plain HTTP by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]

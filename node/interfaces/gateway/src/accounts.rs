@@ -100,6 +100,10 @@ impl Accounts {
         Ok((self.secret.signing_key(name), self.secret.reader_text(name)))
     }
 
+    pub(crate) fn secret(&self) -> &MasterSecret {
+        &self.secret
+    }
+
     pub(crate) fn public_key(&self, name: &str) -> PublicKey {
         match self.existing.get(name) {
             Some(key) => key.file.public(),

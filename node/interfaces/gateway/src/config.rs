@@ -60,17 +60,9 @@ pub struct Config {
     pub(crate) api: ApiConfig,
     /// `None` without credentials: every request is permitted.
     pub(crate) grants: Option<Vec<Grant>>,
-    pub(crate) directory: DirectorySettings,
     pub(crate) logs_names: bool,
     /// Whether it may run without credentials.
     may_be_open: bool,
-}
-
-/// How the names of accounts are kept.
-#[derive(Debug)]
-pub(crate) struct DirectorySettings {
-    pub(crate) keeps_names: bool,
-    pub(crate) secret: MasterSecret,
 }
 
 /// Flags, which replace the keys of the same names.
@@ -84,8 +76,6 @@ pub struct Overrides {
     pub listen: Option<SocketAddr>,
     /// The address for probes and metrics.
     pub admin: Option<SocketAddr>,
-    /// Whether the ledger keeps the names of accounts.
-    pub keep_names: Option<bool>,
     /// Whether it may run without credentials although its file does not say so, as in `cairn dev`.
     pub may_be_open: bool,
 }
@@ -97,7 +87,8 @@ struct ConfigFile {
     fingerprint: Option<String>,
     listen: Option<SocketAddr>,
     admin: Option<SocketAddr>,
-    keep_names: bool,
+    /// The files that 0.4.0 wrote have `true`.
+    keep_names: Option<bool>,
     log_names: bool,
     accounts: BTreeMap<String, PathBuf>,
     reader_keys: BTreeMap<String, PathBuf>,
@@ -123,6 +114,10 @@ impl Config {
             }
             None => ConfigFile::default(),
         };
+        if written.keep_names == Some(false) {
+            let why = "keep_names: a gateway always keeps names on the ledger, encrypted: remove this line";
+            return Err(invalid(why.to_owned()));
+        }
         let base = file.and_then(Path::parent).unwrap_or(Path::new(""));
         let mut api =
             written.api.with_default_body_bytes(EVENTS_BYTES_MAX).checked(base).map_err(invalid)?;
@@ -146,8 +141,6 @@ impl Config {
         let in_base = |files: BTreeMap<String, PathBuf>| {
             files.into_iter().map(|(name, path)| (name, base.join(path))).collect()
         };
-        let keeps_names = overrides.keep_names.unwrap_or(written.keep_names);
-        let directory = DirectorySettings { keeps_names, secret: secret.clone() };
         let accounts =
             Accounts::open(secret, in_base(written.accounts), in_base(written.reader_keys))?;
         let admin = overrides.admin.or(written.admin);
@@ -156,7 +149,7 @@ impl Config {
         // Unlike a node, a gateway signs, so no setting opens it to other machines.
         api.access.anonymous_is_local = !has_credentials;
         let logs_names = written.log_names;
-        Ok(Self { accounts, listen, admin, api, grants, directory, logs_names, may_be_open })
+        Ok(Self { accounts, listen, admin, api, grants, logs_names, may_be_open })
     }
 
     /// Refuses settings with which a stranger could pay. Only a start checks this, so that keys can be exported.
@@ -220,9 +213,8 @@ pub fn init(
     }
     let fingerprint = read_secret(&secret_file)?.fingerprint();
     let access = access()?;
-    let text = format!(
-        "secret_file = \"{SECRET_FILE}\"\nfingerprint = \"{fingerprint}\"\nkeep_names = true\n{access}"
-    );
+    let text =
+        format!("secret_file = \"{SECRET_FILE}\"\nfingerprint = \"{fingerprint}\"\n{access}");
     write_new(&config_file, &text, 0o644).map_err(unwritten)?;
     Ok(config_file)
 }

@@ -16,6 +16,7 @@ use cairn_base::clock::Stopwatch;
 use cairn_client::{
     Client, Error, ErrorCode, PaymentError, PublicKey, Sent, TransactionId,
     directory::{self, KnownEntries, NameList, Slot},
+    keys::MasterSecret,
 };
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
@@ -24,9 +25,8 @@ use crate::{
     LOG_TARGET,
     accounts::{ACCOUNTS_REMEMBERED, cache::Cache},
     call::Call,
-    config::DirectorySettings,
     lookup::SharedLookup,
-    rejection::{LEDGER_UNAVAILABLE, NOT_POSSIBLE, Rejection},
+    rejection::{LEDGER_UNAVAILABLE, Rejection},
     threads::block_on,
 };
 
@@ -40,7 +40,6 @@ const CHECK_WITHIN: Duration = Duration::from_secs(2);
 const REMEMBERED_FOR: Duration = Duration::from_secs(3600);
 
 pub(crate) struct Directory {
-    keeps_names: bool,
     entries: Arc<directory::Directory>,
     memory: Mutex<CheckedMemory>,
     slots: SharedLookup<PublicKey, Result<Slots, NotKept>>,
@@ -87,8 +86,8 @@ struct CheckedMemory {
 type ErasureMark = Option<TransactionId>;
 
 impl Directory {
-    pub(crate) fn new(settings: &DirectorySettings) -> Self {
-        let entries = Arc::new(directory::Directory::new(&settings.secret));
+    pub(crate) fn new(secret: &MasterSecret) -> Self {
+        let entries = Arc::new(directory::Directory::new(secret));
         let memory = CheckedMemory {
             memory: Memory::empty(),
             erasure_mark: None,
@@ -97,7 +96,6 @@ impl Directory {
             awaited: None,
         };
         Self {
-            keeps_names: settings.keeps_names,
             entries,
             memory: Mutex::new(memory),
             slots: SharedLookup::default(),
@@ -109,9 +107,6 @@ impl Directory {
     /// Commits those of these names which the ledger lacks. A write waits for that, so no shares go to a name that is lost,
     /// and no sum lacks an account.
     pub(crate) async fn keep(&self, call: &Call<'_>, names: &[&str]) -> Result<(), Rejection> {
-        if !self.keeps_names {
-            return Ok(());
-        }
         let why = "nothing was sent, because the name of a new account was not kept";
         match self.commit_missing(call, names).await {
             Ok(_) => Ok(()),
@@ -120,10 +115,7 @@ impl Directory {
                 Err(Rejection::own(LEDGER_UNAVAILABLE, format!("{why}: {error}")))
             }
             Err(NotKept { mut rejection, .. }) => {
-                rejection.0.detail = format!(
-                    "{why}: {}. With `keep_names = false`, the gateway writes without keeping names",
-                    rejection.0.detail
-                );
+                rejection.0.detail = format!("{why}: {}", rejection.0.detail);
                 (rejection.0.field, rejection.0.id) = (None, None);
                 Err(rejection)
             }
@@ -142,7 +134,7 @@ impl Directory {
             spelled.map(|name| (accounts.public_key(name), name.to_owned())).collect();
         let mut unknown =
             Vec::from_iter(keys.iter().filter(|key| !names.contains_key(key)).copied());
-        if self.keeps_names && !unknown.is_empty() {
+        if !unknown.is_empty() {
             unknown.sort_unstable();
             unknown.dedup();
             names.extend(self.kept_names(call, unknown)?);
@@ -151,9 +143,21 @@ impl Directory {
         Ok(named.filter(|(_, name)| call.may_know(name)).collect())
     }
 
+    /// Whether the ledger has the name of an account. Any replica may have kept it just now.
+    pub(crate) fn is_kept(&self, call: &Call<'_>, key: PublicKey) -> Result<bool, Rejection> {
+        if self.memory(call.client).names.get(&key).is_some() {
+            return Ok(true);
+        }
+        match call.client.chain_for_terms() {
+            Err(error) if error.needs_upgrade() => return Ok(false),
+            result => result?,
+        };
+        call.client.current_height()?;
+        Ok(self.entries.slots(call.client, &[key])?[0].entry.is_some())
+    }
+
     /// Keeps these names, and returns the new entries.
     pub(crate) fn enter(&self, call: &Call<'_>, names: &[&str]) -> Result<Vec<Sent>, Rejection> {
-        self.check_setting()?;
         call.request.add_debt(names.len().saturating_sub(1));
         block_on(self.commit_missing(call, names)).map_err(|failure| failure.rejection)
     }
@@ -165,7 +169,6 @@ impl Directory {
         limit: usize,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<NameList, Rejection> {
-        self.check_setting()?;
         let invalid =
             || Rejection::at("cursor", ErrorCode::CursorInvalid, "is no `next` of this list");
         let from = call.parameters.text("cursor").map(str::parse).transpose();
@@ -177,18 +180,13 @@ impl Directory {
             .ok_or_else(invalid)
     }
 
-    /// Erases the name of an account, also without the setting. Returns its last erasure.
+    /// Erases the name of an account. Returns its last erasure.
     pub(crate) fn erase(&self, call: &Call<'_>, key: PublicKey) -> Result<Option<Sent>, Rejection> {
         let erasure = self.entries.erase(call.client, key, call.end)?;
         if erasure.is_some() {
             thread::sleep(ERASURES_CHECKED_EVERY);
         }
         Ok(erasure)
-    }
-
-    fn check_setting(&self) -> Result<(), Rejection> {
-        let why = "this gateway does not keep the names of accounts: set `keep_names = true`, and enter the older ones with POST /v1/accounts";
-        self.keeps_names.then_some(()).ok_or_else(|| Rejection::own(NOT_POSSIBLE, why))
     }
 
     async fn commit_missing(&self, call: &Call<'_>, names: &[&str]) -> Result<Vec<Sent>, NotKept> {
@@ -391,6 +389,6 @@ impl Memory {
 
 impl fmt::Debug for Directory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Directory").field("keeps_names", &self.keeps_names).finish_non_exhaustive()
+        f.debug_struct("Directory").finish_non_exhaustive()
     }
 }

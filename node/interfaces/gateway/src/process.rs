@@ -84,16 +84,7 @@ impl Gateway {
     /// For an invalid file, or a port that is in use.
     pub fn open(config: Config, client: Client) -> Result<Self, Failure> {
         config.check_access()?;
-        let Config {
-            accounts,
-            listen,
-            admin,
-            api,
-            grants,
-            directory: directory_settings,
-            logs_names,
-            ..
-        } = config;
+        let Config { accounts, listen, admin, api, grants, logs_names, .. } = config;
         cairn_heap::share_between_threads();
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         // The threads beyond those of the calls read files, decompress bodies, and make the lookups of the directory.
@@ -127,7 +118,7 @@ impl Gateway {
         let (stop, stopped) = watch::channel(false);
         let service = Arc::new(Service {
             ledger: Ledger::new(client),
-            directory: Directory::new(&directory_settings),
+            directory: Directory::new(accounts.secret()),
             accounts,
             grants,
             known_assets: KnownAssets::default(),

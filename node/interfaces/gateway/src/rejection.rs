@@ -36,6 +36,10 @@ pub(crate) const IDEMPOTENCY_KEY_MISSING: OwnCode = OwnCode(
 );
 pub(crate) const RECIPIENT_UNKNOWN: OwnCode =
     OwnCode("RECIPIENT_UNKNOWN", 400, "The ledger has never seen this bare public key");
+pub(crate) const ACCOUNT_UNKNOWN: OwnCode =
+    OwnCode("ACCOUNT_UNKNOWN", 404, "No account with this name was opened");
+pub(crate) const NOT_FINAL: OwnCode =
+    OwnCode("NOT_FINAL", 409, "The balances of that time can still change");
 pub(crate) const PRECONDITION_REQUIRED: OwnCode =
     OwnCode("PRECONDITION_REQUIRED", 428, "The request does not say which revision it replaces");
 pub(crate) const SIGNER_FAILED: OwnCode =

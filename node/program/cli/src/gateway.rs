@@ -36,9 +36,6 @@ pub(crate) struct Arguments {
     /// Serve /metrics, /readyz and /livez at this address
     #[arg(long, env = "CAIRN_GATEWAY_ADMIN", value_name = "IP:PORT", value_parser = address)]
     admin: Option<SocketAddr>,
-    /// Whether the ledger keeps the names of accounts, encrypted [default: false]
-    #[arg(long, env = "CAIRN_GATEWAY_KEEP_NAMES", value_name = "BOOL")]
-    keep_names: Option<bool>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -85,7 +82,7 @@ enum Command {
 }
 
 pub(crate) fn run(arguments: Arguments, context: &Context) -> Result<Printed, Failure> {
-    let Arguments { command, files, listen, admin, keep_names, connection } = arguments;
+    let Arguments { command, files, listen, admin, connection } = arguments;
     match command {
         Some(Command::Init { dir, host }) => init(&dir, &host),
         Some(Command::Export { name, out, reader_out, files }) => {
@@ -108,8 +105,7 @@ pub(crate) fn run(arguments: Arguments, context: &Context) -> Result<Printed, Fa
                 }
             };
             cairn_sink::start_log();
-            let config =
-                files.load(Overrides { listen, admin, keep_names, ..Overrides::default() })?;
+            let config = files.load(Overrides { listen, admin, ..Overrides::default() })?;
             let gateway = Gateway::open(config, client)?;
             gateway.serve(&cairn_sink::stop_on_signal).map_err(Failure::general)?;
             Ok(Printed::nothing())

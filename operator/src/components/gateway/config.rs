@@ -32,12 +32,6 @@ pub(super) fn gateway_toml(gateway: &LedgerGatewaySpec, fingerprint: &str) -> St
     to_toml_text(config)
 }
 
-/// Whether the gateway keeps names. `config.keep_names` counts too, because it can come from the chart's gateway.
-pub(super) fn keeps_names(gateway: &LedgerGatewaySpec) -> bool {
-    let in_config = gateway.config.as_ref().and_then(|config| config["keep_names"].as_bool());
-    gateway.keep_names.or(in_config).unwrap_or(true)
-}
-
 fn grants(gateway: &LedgerGatewaySpec) -> Value {
     if gateway.grants.is_empty() {
         return json!([{ "key": "admin", "accounts": ["*"], "actions": ["*"] }]);

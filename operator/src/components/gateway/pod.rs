@@ -14,10 +14,7 @@ use k8s_openapi::{
 };
 use serde_json::Value;
 
-use super::{
-    ANNOTATION_FINGERPRINT, Gateway,
-    config::{FOLDER, keeps_names},
-};
+use super::{ANNOTATION_FINGERPRINT, Gateway, config::FOLDER};
 use crate::{
     access::Access,
     manifest::hash,
@@ -130,7 +127,8 @@ fn variables(gateway: &Gateway<'_>) -> Vec<EnvVar> {
     let access = &gateway.spec.ledger;
     let mut variables =
         vec![variable("CAIRN_LOG_FORMAT", "json"), variable("CAIRN_URL", &gateway.connection.urls)];
-    variables.push(variable("CAIRN_GATEWAY_KEEP_NAMES", &keeps_names(gateway.spec).to_string()));
+    // An image of 0.4.0, which a held ledger runs, keeps names only with it.
+    variables.push(variable("CAIRN_GATEWAY_KEEP_NAMES", "true"));
     if access.ca_secret.is_some() {
         variables.push(variable("CAIRN_CA", &format!("{FOLDER}-ca/ca.crt")));
     } else if gateway.ca_bundle().is_some() {

@@ -123,23 +123,6 @@ fn log_shippers_skip_the_pods_and_the_selector_stays() {
 }
 
 #[test]
-fn names_are_kept_by_default_and_the_file_suits_an_earlier_image() {
-    for (gateway, value) in [
-        (json!({}), "true"),
-        (json!({ "keepNames": false }), "false"),
-        (json!({ "config": { "keep_names": false } }), "false"),
-    ] {
-        let mut world = World::new(&json!({ "gateway": gateway }));
-        world.pass();
-        let container = &world.object("Deployment")["spec"]["template"]["spec"]["containers"][0];
-        let variable = json!({ "name": "CAIRN_GATEWAY_KEEP_NAMES", "value": value });
-        assert!(container["env"].as_array().unwrap().contains(&variable), "{gateway}");
-        let text = world.object("ConfigMap")["data"]["gateway.toml"].as_str().unwrap();
-        assert_eq!(text.contains("keep_names"), gateway["config"].is_object());
-    }
-}
-
-#[test]
 fn a_secret_that_was_made_anew_is_refused_even_after_the_gateway_was_removed() {
     let mut world = World::serving();
     world.cluster["status"]["secrets"]["gatewayFingerprint"] = SECOND.into();

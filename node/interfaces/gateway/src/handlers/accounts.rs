@@ -1,21 +1,23 @@
 //! Reads of accounts, and their names.
 
+mod moment;
 mod sums;
 
 use cairn_client::{
-    ErrorCode, PublicKey,
+    Decimals, ErrorCode, PublicKey,
     api::{accounts::BalanceEntry, registers::AssetStatus},
     directory::NameList,
     keys::address_of,
 };
 
+use self::moment::{Funds, Moment, is_final, until_ms};
 pub(crate) use self::sums::sums;
 use super::{Answer, has_passed, holds, opening::opened};
 use crate::{
     accounts::check_name,
     call::Call,
     grants::{Mention, Role},
-    rejection::{NOT_POSSIBLE, Rejection},
+    rejection::{ACCOUNT_UNKNOWN, NOT_POSSIBLE, Rejection},
     reply::{Object, Reply},
 };
 
@@ -23,8 +25,17 @@ const PAGE_SIZE: usize = 100;
 
 const LEAVE_SHARES: &str = "leave_shares";
 
+/// What is paid to the address of a name that is not kept would be in no list and no sum.
 pub(crate) fn account(call: &Call<'_>) -> Answer {
-    Ok(Reply::of(described(call.parameters.required("name")?, &call.account()?)))
+    let (name, key) = (call.parameters.required("name")?, call.account()?);
+    let is_kept = call.service.directory.is_kept(call, key)?;
+    if !is_kept && !call.client.knows_key(&key)? {
+        let why = format!(
+            "there is no such account: POST /v1/accounts with {{\"names\": [\"{name}\"]}} opens it, and answers its address"
+        );
+        return Err(Rejection::own(ACCOUNT_UNKNOWN, why).in_field("name"));
+    }
+    Ok(Reply::of(described(name, &key).flag("unlisted", !is_kept)))
 }
 
 pub(crate) fn list(call: &Call<'_>) -> Answer {
@@ -55,18 +66,16 @@ pub(crate) fn erase_name(call: &Call<'_>) -> Answer {
 }
 
 pub(crate) fn balances(call: &Call<'_>) -> Answer {
-    let page = call.ledger.balances(&call.account()?, call.current_query()?)?;
+    let (account, moment) = (call.account()?, Moment::of(call, None)?);
+    let page = call.ledger.balances(&account, call.current_query()?)?;
+    let expired = moment.expired_holds(call.ledger, &account, &page.items)?;
     let mut has_lookup_failed = false;
     let item = |entry: &BalanceEntry| {
-        let amounts = entry.balance.amounts;
-        let scale = entry.decimals;
-        let unless_zero = |shares: i128| (shares != 0).then(|| scale.text(shares));
+        let joint = entry.balance.amounts.joint;
         let balance = Object::default()
             .text("asset_id", &entry.balance.asset_id)
-            .text("amount", &scale.text(amounts.own))
-            .optional_text("held", unless_zero(amounts.escrow_out))
-            .optional_text("incoming", unless_zero(amounts.escrow_in))
-            .optional_text("joint", unless_zero(amounts.joint))
+            .and(fields_of(expired.funds(entry), entry.decimals))
+            .optional_text("joint", (joint != 0).then(|| entry.decimals.text(joint)))
             .flag("frozen", entry.frozen_by.is_some())
             .flag("expired", has_passed(entry.expires_ms));
         let status = status_of(call, entry, &mut has_lookup_failed);
@@ -75,6 +84,15 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
     };
     let items = page.items.iter().map(item).collect();
     Ok(Reply::page(items, page.next_cursor))
+}
+
+fn fields_of(funds: Funds, scale: Decimals) -> Object {
+    let unless_zero = |shares: i128| (shares != 0).then(|| scale.text(shares));
+    Object::default()
+        .text("amount", &scale.text(funds.amount))
+        .optional_text("expired_holds", unless_zero(funds.expired_holds))
+        .optional_text("held", unless_zero(funds.held))
+        .optional_text("incoming", unless_zero(funds.incoming))
 }
 
 /// A shard that has only vouchers of an asset does not know what it was made from. A balance from a pruned node's
@@ -107,6 +125,7 @@ fn status_of(call: &Call<'_>, entry: &BalanceEntry, has_lookup_failed: &mut bool
 }
 
 pub(crate) fn statement(call: &Call<'_>) -> Answer {
+    let is_final = until_ms(call)?.map(|time_ms| is_final(call.ledger, time_ms)).transpose()?;
     let page = call.ledger.statement(&call.account()?, call.current_query()?)?;
     let parties = page.items.iter().flat_map(|entry| &entry.movement.counterparties);
     let names = call.service.directory.names(call, &Vec::from_iter(parties.copied()))?;
@@ -135,7 +154,8 @@ pub(crate) fn statement(call: &Call<'_>) -> Answer {
         let item = if named.is_empty() { item } else { item.list("counterparty_accounts", named) };
         items.push(item.and(of_hold));
     }
-    Ok(Reply::page(items, page.next_cursor))
+    let page = Object::default().list("items", items).optional_text("next", page.next_cursor);
+    Ok(Reply::of(page.optional_json("final", is_final.map(|it| it.to_string()))))
 }
 
 /// Whether the account in the path owns anything, also jointly or in a hold.

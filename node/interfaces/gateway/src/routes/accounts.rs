@@ -5,18 +5,18 @@ use crate::handlers::accounts;
 
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = &[
-    Route { label: "gateway/listAccounts", path: "/v1/accounts", summary: "The accounts whose names are kept, the oldest first",
+    Route { label: "gateway/listAccounts", path: "/v1/accounts", summary: "The accounts, the oldest first",
         parameters: &[PREFIX, LIMIT, CURSOR], answer: Object(&ACCOUNT_PAGE), handler: Direct(accounts::list), ..GET },
-    Route { label: "gateway/keepNames", path: "/v1/accounts", summary: "Keeps names that no write has mentioned since `keep_names` was set",
-        action: Action::Names, body: Some(&NEW_NAMES), answer: Object(&ACCOUNT_PAGE), handler: Direct(accounts::enter), ..POST },
+    Route { label: "gateway/keepNames", path: "/v1/accounts", summary: "Open accounts, and get their addresses",
+        action: Action::AnyWrite, body: Some(&NEW_NAMES), answer: Object(&ACCOUNT_PAGE), handler: Direct(accounts::enter), ..POST },
     Route { label: "gateway/eraseName", path: "/v1/accounts/{name}/erase-name", summary: "Erases the name of an empty account",
         action: Action::Names, parameters: &[SIGNING_ACCOUNT], body: Some(&NAME_ERASURE), handler: Direct(accounts::erase_name), ..POST },
     Route { label: "gateway/sumBalances", path: "/v1/balances", summary: "What the listed accounts have together, of each asset",
-        parameters: &[PREFIX, OF_ASSET, UNTIL, ACCOUNTS_OF_PAGE, CURSOR], answer: Object(&SUMS), handler: Direct(accounts::sums), ..GET },
-    Route { label: "gateway/getAccount", path: "/v1/accounts/{name}", summary: "The address of an account",
+        parameters: &[PREFIX, OF_ASSET, FINAL_UNTIL, ACCOUNTS_OF_PAGE, CURSOR], answer: Object(&SUMS), handler: Direct(accounts::sums), ..GET },
+    Route { label: "gateway/getAccount", path: "/v1/accounts/{name}", summary: "The address of an account that was opened",
         parameters: &[ACCOUNT], answer: Object(&ADDRESS), handler: Direct(accounts::account), ..GET },
     Route { label: "gateway/listBalances", path: "/v1/accounts/{name}/balances", summary: "What an account has of each asset",
-        parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, UNTIL], answer: Object(&BALANCE_PAGE), handler: Direct(accounts::balances), ..GET },
+        parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, FINAL_UNTIL], answer: Object(&BALANCE_PAGE), handler: Direct(accounts::balances), ..GET },
     Route { label: "gateway/getStatement", path: "/v1/accounts/{name}/statement", summary: "The movements of an account",
         parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, ORDER, READER, SINCE, UNTIL], answer: Object(&STATEMENT_PAGE),
         handler: Direct(accounts::statement), ..GET },
@@ -29,6 +29,17 @@ const ACCOUNTS_OF_PAGE: Field = optional(
     "limit",
     Integer(1000),
     "The most accounts of a page; add up the pages. Without it, one answer has up to 10,000 accounts",
+);
+
+const FINAL_UNTIL: Field = Field {
+    description: "The last day or time that counts. The ledger must have a later block",
+    ..UNTIL
+};
+
+const EXPIRED_HOLDS: Field = optional(
+    "expired_holds",
+    Amount,
+    "The part of `amount` that is in expired holds. A statement has it once a payment or a cancellation has taken it back",
 );
 
 const NEW_NAMES: Schema = Schema {
@@ -44,9 +55,10 @@ const NAME_ERASURE: Schema = Schema { name: "NameErasure", fields: &[
 #[rustfmt::skip]
 const SUM: Schema = Schema { name: "BalanceSum", fields: &[
     ASSET_ID,
-    required("amount",   Amount, "What the accounts own, without holds and joint outputs"),
-    optional("held",     Amount, "What they have put into holds that have not ended"),
-    optional("incoming", Amount, "What such holds have for them, also past their `until`"),
+    required("amount",   Amount, "What the accounts own, without open holds and joint outputs"),
+    EXPIRED_HOLDS,
+    optional("held",     Amount, "What they have put into holds that have neither ended nor expired"),
+    optional("incoming", Amount, "What such holds have for them"),
 ]};
 
 #[rustfmt::skip]
@@ -62,14 +74,16 @@ const ADDRESS: Schema = Schema { name: "Account", fields: &[
     required("name",       Text, "Its name, which only this gateway knows"),
     required("address",    Text, "The address to which other parties pay"),
     required("public_key", Text, "The same as the ledger writes it"),
+    optional("unlisted",   Boolean, "True if its name is not kept, so that no list or sum has it until POST /v1/accounts"),
 ]};
 
 #[rustfmt::skip]
 const BALANCE: Schema = Schema { name: "Balance", fields: &[
     ASSET_ID,
-    required("amount",   Amount,  "What the account owns alone, without holds"),
-    optional("held",     Amount,  "What it has put into holds that have not ended. A payment can also use those past their `until`"),
-    optional("incoming", Amount,  "What such holds have for it, also past their `until`"),
+    required("amount",   Amount,  "What the account owns alone, without open holds"),
+    EXPIRED_HOLDS,
+    optional("held",     Amount,  "What it has put into holds that have neither ended nor expired"),
+    optional("incoming", Amount,  "What such holds have for it"),
     optional("joint",    Amount,  "What it owns together with others"),
     optional("frozen",   Boolean, "True if the authority has frozen the asset or the account"),
     EXPIRED,
@@ -95,5 +109,9 @@ const ACCOUNT_PAGE: Schema =
 const BALANCE_PAGE: Schema =
     Schema { name: "BalancePage", fields: &[items(List(&Object(&BALANCE))), NEXT] };
 
-const STATEMENT_PAGE: Schema =
-    Schema { name: "StatementPage", fields: &[items(List(&Object(&STATEMENT_ENTRY))), NEXT] };
+#[rustfmt::skip]
+const STATEMENT_PAGE: Schema = Schema { name: "StatementPage", fields: &[
+    items(List(&Object(&STATEMENT_ENTRY))),
+    optional("final", Boolean, "With `until`: false if the period can still get movements. That of the first page counts"),
+    NEXT,
+]};

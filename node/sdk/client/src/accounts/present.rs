@@ -62,6 +62,30 @@ impl Client {
         Ok(listed)
     }
 
+    /// All open escrows of a key, without their rules. `at` may select a block. A key with few unspent outputs needs no
+    /// index of accounts, just as for its balances.
+    pub fn all_escrows(&self, party: &PublicKey, at: &Query) -> Result<Vec<OpenEscrow>> {
+        let mut escrows = Vec::new();
+        if at.value("until").is_none() {
+            let unspent = at.clone().owner(party).spent(false).page_size(100);
+            let page = self.first_page::<Output>("/api/v2/outputs", unspent)?;
+            if page.next_cursor.is_none() {
+                for output in &page.items {
+                    escrows.extend(escrow_in(output, self.amount_of(output)?));
+                }
+                return Ok(escrows);
+            }
+        }
+        let query = at.clone().page_size(1000);
+        let mut next = Some(query.clone());
+        while let Some(asked) = next {
+            let page = self.list_page::<OpenEscrow>(&account_path(party, "escrows"), asked)?;
+            escrows.extend(page.items);
+            next = page.next_cursor.map(|cursor| query.clone().cursor(&cursor));
+        }
+        Ok(escrows)
+    }
+
     /// A page of any list.
     pub fn list_page<T: DeserializeOwned>(&self, path: &str, query: Query) -> Result<Page<T>> {
         let party =

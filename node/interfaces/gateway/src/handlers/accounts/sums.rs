@@ -9,7 +9,7 @@ use cairn_client::{
 };
 use parking_lot::Mutex;
 
-use super::{Answer, limit, listed};
+use super::{Answer, Funds, Moment, fields_of, limit, listed};
 use crate::{
     call::Call,
     ledger::Ledger,
@@ -31,42 +31,35 @@ const READERS: usize = 8;
 #[derive(Default)]
 struct Sum {
     scale: Decimals,
-    own: i128,
-    held: i128,
-    incoming: i128,
+    funds: Funds,
 }
 
 type Sums = Mutex<BTreeMap<TransactionId, Sum>>;
 
 pub(crate) fn sums(call: &Call<'_>) -> Answer {
     let limit = limit(call)?;
+    // An account may be opened and paid before `until`, while the request waits for that time.
+    let past = call.parameters.has("until").then(|| Moment::of(call, None)).transpose()?;
     let list = listed(call, limit.unwrap_or(ACCOUNTS_MAX))?;
     // A caller that does not expect pages would take the first for the whole.
     if limit.is_none() && list.next.is_some() {
         let why = "is needed, because there are too many accounts for one sum: add up the pages";
         return Err(Rejection::at("limit", ErrorCode::ParamInvalid, why));
     }
-    let mut query = Query::new().page_size(1000);
     // Each shard has its own heights.
-    let mut height = Some(list.height).filter(|_| call.client.shard_name().is_none());
-    if let Some(until) = call.parameters.text("until") {
-        (query, height) = (query.parameter("until", until), None);
+    let has_height = call.client.shard_name().is_none() && past.is_none();
+    let height = has_height.then_some(list.height);
+    let moment = past.map_or_else(|| Moment::of(call, height), Ok)?;
+    if height.is_none() {
+        call.ledger.catch_up()?;
     }
-    match height {
-        Some(height) => query = query.as_of(height),
-        None => call.ledger.catch_up()?,
-    }
+    let mut query = moment.query().page_size(1000);
     if call.parameters.has("asset") {
         query = query.asset(&call.asset(&call.parameters)?.0);
     }
-    let sums = add_up(call.ledger, &list.names, &query)?;
+    let sums = add_up(call.ledger, &list.names, &query, &moment)?;
     let item = |(asset, sum): (TransactionId, Sum)| {
-        let unless_zero = |shares: i128| (shares != 0).then(|| sum.scale.text(shares));
-        Object::default()
-            .text("asset_id", &asset)
-            .text("amount", &sum.scale.text(sum.own))
-            .optional_text("held", unless_zero(sum.held))
-            .optional_text("incoming", unless_zero(sum.incoming))
+        Object::default().text("asset_id", &asset).and(fields_of(sum.funds, sum.scale))
     };
     Ok(Reply::of(
         Object::default()
@@ -77,7 +70,12 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
     ))
 }
 
-fn add_up(ledger: &Ledger, accounts: &[ListedName], query: &Query) -> Result<Sums, Rejection> {
+fn add_up(
+    ledger: &Ledger,
+    accounts: &[ListedName],
+    query: &Query,
+    moment: &Moment,
+) -> Result<Sums, Rejection> {
     let sums = Sums::default();
     if !ledger.has_shards() {
         let short = query.clone().page_size(FIRST_PAGE_ROWS);
@@ -86,13 +84,14 @@ fn add_up(ledger: &Ledger, accounts: &[ListedName], query: &Query) -> Result<Sum
                 client.balance_page(&account.key, short.clone())
             });
             for (account, page) in part.iter().zip(pages) {
-                add_account(ledger, &account.key, query, Some(page?), &sums)?;
+                add_account(ledger, &account.key, query, moment, Some(page?), &sums)?;
             }
         }
         return Ok(sums);
     }
     let read = |part: &[ListedName]| {
-        part.iter().try_for_each(|account| add_account(ledger, &account.key, query, None, &sums))
+        part.iter()
+            .try_for_each(|account| add_account(ledger, &account.key, query, moment, None, &sums))
     };
     thread::scope(|scope| {
         let parts = accounts.chunks(accounts.len().div_ceil(READERS).max(1));
@@ -108,6 +107,7 @@ fn add_account(
     ledger: &Ledger,
     key: &PublicKey,
     query: &Query,
+    moment: &Moment,
     in_bulk: Option<Page<BalanceEntry>>,
     sums: &Sums,
 ) -> Result<(), Rejection> {
@@ -115,9 +115,13 @@ fn add_account(
     let mut page = whole.map_or_else(|| ledger.balances(key, query.clone()), Ok)?;
     // An honest validator has a new asset on each page.
     for _ in 0..ASSETS_MAX {
+        let expired = moment.expired_holds(ledger, key, &page.items)?;
         let mut locked = sums.lock();
         for entry in &page.items {
-            locked.entry(entry.balance.asset_id).or_default().add(entry);
+            locked
+                .entry(entry.balance.asset_id)
+                .or_default()
+                .add(entry.decimals, expired.funds(entry));
         }
         if locked.len() > ASSETS_MAX {
             break;
@@ -131,12 +135,13 @@ fn add_account(
 }
 
 impl Sum {
-    fn add(&mut self, entry: &BalanceEntry) {
-        let amounts = entry.balance.amounts;
-        self.scale = entry.decimals;
-        self.own = self.own.saturating_add(amounts.own);
-        self.held = self.held.saturating_add(amounts.escrow_out);
-        self.incoming = self.incoming.saturating_add(amounts.escrow_in);
+    fn add(&mut self, scale: Decimals, further: Funds) {
+        let Funds { amount, expired_holds, held, incoming } = &mut self.funds;
+        self.scale = scale;
+        *amount = amount.saturating_add(further.amount);
+        *expired_holds = expired_holds.saturating_add(further.expired_holds);
+        *held = held.saturating_add(further.held);
+        *incoming = incoming.saturating_add(further.incoming);
     }
 }
 
@@ -153,7 +158,8 @@ mod tests {
         let ledger = Ledger::new(Client::new([&stub.url]).unwrap());
         let key: PublicKey = "FVen3X669xLzsi6N2V91DoiyzHzg1uAgqiT8jZ9nS96Z".parse().unwrap();
         let page = serde_json::from_str(r#"{"as_of":1,"items":[],"next_cursor":"a"}"#).unwrap();
-        assert!(add_account(&ledger, &key, &Query::new(), Some(page), &Sums::default()).is_ok());
+        let (moment, sums) = (Moment::default(), Sums::default());
+        assert!(add_account(&ledger, &key, &Query::new(), &moment, Some(page), &sums).is_ok());
         assert!(!stub.asked()[0].contains("cursor"), "{:?}", stub.asked());
     }
 }
