@@ -214,11 +214,16 @@ class Events(Shipping):
         for row in self.items("assets", **{"class": "quoted"}):
             self.erase(row["id"])
         cut = f'{{"items": [{long}, {short}, {new}, {{"seq": 3, "us'
-        for body in (cut, f'[{{"seq": 4, "user": "cut, {short}, {new}]', f"[INFO] {short}", f"[[{short}]]"):
+        record = {"attributes": [{"key": "user", "value": {"stringValue": "SECRET"}}]}
+        otlp = json.dumps({"resourceLogs": [{"scopeLogs": [{"logRecords": [record]}]}]})[:-2]
+        broken = [cut, f'[{{"seq": 4, "user": "cut, {short}, {new}]', f"[INFO] {short}", f"[[{short}]]"]
+        for body in (*broken, short[:-1], json.dumps(short), otlp):
             self.assertEqual(self.counts(self.ship("quoted", body, "seq", "&list=items"))[:2], [0, 0])
+        # The erased events have the rule of the first version.
+        self.declared("quoted", version=2, erasure={"by": []})
+        self.assertEqual(self.counts(self.ship("quoted", short[:-2], "seq")), [0, 0, 1])
         found = self.stand_ins("quoted")
-        texts = "".join(stand_in["original"]["text"] for _, stand_in in found)
-        self.assertEqual((texts.count("SECRET"), texts.count(new)), (0, 2))
+        self.assertNotRegex(json.dumps(found), 'SECRET|"salt"')
         self.assertEqual(self.counts(self.ship("quoted", new, "seq")), [1, 0, 0])
         self.ship("quoted", cut, "seq", "&list=items")
         self.assertEqual(len(self.stand_ins("quoted")), len(found))
@@ -260,10 +265,7 @@ class Events(Shipping):
             self.assertEqual(self.counts(self.ship("former", json.dumps([first, second, third]), "seq")), [0, 1, 2])
         found = self.stand_ins("former")
         self.assertEqual([data for data, _ in found], [{"stand_in": "IDEMPOTENCY_KEY_USED"}] * 2)
-        self.assertNotIn("SECRET", json.dumps(found))
-        for _, stand_in in found:
-            guess = stand_in["original"]["salt"] + hashlib.sha256(json.dumps(first).encode()).hexdigest()
-            self.assertNotEqual(stand_in["hash"], hashlib.sha256(guess.encode()).hexdigest())
+        self.assertNotRegex(json.dumps(found), 'SECRET|"salt"')
         self.assertEqual(self.counts(self.ship("former", json.dumps(third), "seq,user")), [1, 0, 0])
 
     def test_nesting_just_below_the_limit_is_refused_clearly(self) -> None:

@@ -6,12 +6,11 @@
 mod faults;
 mod ids;
 mod otlp;
-mod redaction;
 mod stand_in;
 mod stream;
 mod writer;
 
-use std::{borrow::Cow, collections::HashSet, iter, mem};
+use std::{borrow::Cow, iter, mem};
 
 use axum::http::{HeaderMap, header::CONTENT_TYPE};
 use cairn_client::{
@@ -21,7 +20,6 @@ use cairn_client::{
         json::{self, JsonError, Strictness, Value},
         limits::TRANSACTION_BYTES_MAX,
     },
-    writes::NameUse,
 };
 use sha2::{Digest, Sha256};
 
@@ -29,9 +27,8 @@ use self::{
     faults::{Faults, Problem},
     ids::{EventId, id_of},
     otlp::Encoding,
-    redaction::Redaction,
     stand_in::StandIn,
-    writer::{Event, Outcome, Traces, Writer},
+    writer::{Event, Named, Outcome, Writer},
 };
 use super::Answer;
 use crate::{
@@ -202,12 +199,8 @@ impl<'a, 'call> Delivery<'a, 'call> {
     fn deliver(mut self, entries: Entries<'_>) -> Answer {
         let mut part = Vec::new();
         let mut bytes = 0;
-        let mut redaction = Redaction::of(self.call.request.body());
-        for (number, Entry { mut text, fault, known }) in (1..).zip(entries) {
+        for (number, Entry { text, fault, known }) in (1..).zip(entries) {
             let event = fault.map_or_else(|| self.event(&text), Err);
-            if event.is_err() && !self.id_fields.is_empty() {
-                redaction.apply(&mut text, |object| self.traces(object), &self.writer)?;
-            }
             bytes += text.len();
             if let Known::Legible(fields) = &known {
                 bytes += fields.len();
@@ -246,17 +239,12 @@ impl<'a, 'call> Delivery<'a, 'call> {
         }
         let events = Vec::from_iter(part.iter().filter_map(|pending| pending.event.as_ref().ok()));
         let mut written = self.writer.commit_events(&events)?.into_iter();
-        let outcomes = Vec::from_iter(part.iter().map(|pending| match &pending.event {
-            Ok(_) => written.next().expect("each event has an outcome"),
-            Err(fault) => Outcome::Refused(fault.clone()),
-        }));
-        let with_stand_ins = self.with_own_stand_ins(&part, &outcomes)?;
-        for (Pending { number, mut text, known, event }, outcome) in part.into_iter().zip(outcomes)
-        {
+        for Pending { number, text, known, event } in part {
             let lacks_id = event.as_ref().is_ok_and(|event| event.id.is_none());
-            if self.faults.is_full() && with_stand_ins.contains(&number) {
-                text.to_mut().fill(b'*');
-            }
+            let outcome = match event {
+                Ok(_) => written.next().expect("each event has an outcome"),
+                Err(fault) => Outcome::Refused(fault),
+            };
             match outcome {
                 Outcome::Written => {
                     self.written += 1;
@@ -268,35 +256,6 @@ impl<'a, 'call> Delivery<'a, 'call> {
             }
         }
         Ok(())
-    }
-
-    /// The numbers of the refused events that have or had stand-ins of their own. The stand-in for all faults beyond the
-    /// limit must not quote them, so this is empty while the limit is not reached.
-    fn with_own_stand_ins(
-        &self,
-        part: &[Pending<'_>],
-        outcomes: &[Outcome],
-    ) -> Result<HashSet<usize>, Rejection> {
-        let faulty = part
-            .iter()
-            .zip(outcomes)
-            .filter(|(_, outcome)| matches!(outcome, Outcome::Refused(_) | Outcome::Incomparable));
-        if self.faults.problems.len() + faulty.clone().count() <= FAULTS_MAX {
-            return Ok(HashSet::new());
-        }
-        let named = faulty.filter_map(|(Pending { number, text, known, .. }, _)| {
-            Some((*number, self.own_name(&StandIn::quoting(text, known.fields(text)))?))
-        });
-        let (numbers, names): (Vec<_>, Vec<_>) = named.unzip();
-        let uses = self.writer.name_uses(&Vec::from_iter(&names))?;
-        let used = numbers.into_iter().zip(uses).filter(|(_, it)| *it != NameUse::Unused);
-        Ok(used.map(|(number, _)| number).collect())
-    }
-
-    /// `None` unless the object is an event with an id.
-    fn traces(&self, object: &[u8]) -> Option<Traces> {
-        let id = self.event(object).ok()?.id?;
-        Some(Traces { id, stand_in: self.own_name(&StandIn::quoting(object, object)) })
     }
 
     /// The key of the stand-in for one event with a legible id. It holds in any body.
@@ -342,15 +301,14 @@ impl<'a, 'call> Delivery<'a, 'call> {
         }
         let class = self.writer.class;
         let body = Hash(Sha256::digest(self.call.request.body()).into());
-        let key = |stand_in: &StandIn| {
-            let StandIn { number, bytes, .. } = stand_in;
-            // A redaction changes the digest of a broken text, and keeps its size.
-            let in_body = || format!("{} {body} {number} {bytes}", class.unwrap_or(""));
-            self.own_name(stand_in).unwrap_or_else(|| self.stand_in_name(&in_body()))
-        };
-        let has_ids = !self.id_fields.is_empty();
-        let keyed = stand_ins.iter().map(|stand_in| (stand_in, has_ids.then(|| key(stand_in))));
-        self.writer.commit_stand_ins(&Vec::from_iter(keyed))
+        let named = stand_ins.iter().map(|stand_in| {
+            let own = self.own_name(stand_in);
+            let is_unidentified = own.is_none() && !self.id_fields.is_empty();
+            let in_body = || format!("{} {body} {}", class.unwrap_or(""), stand_in.number);
+            let name = own.or_else(|| is_unidentified.then(|| self.stand_in_name(&in_body())));
+            Named { stand_in, name, is_unidentified }
+        });
+        self.writer.commit_stand_ins(&Vec::from_iter(named))
     }
 
     /// Few shippers read an answer. A detail can quote the event, so it stays out of the log.

@@ -50,7 +50,7 @@ impl Faults {
     }
 
     /// Whether further faults share one stand-in.
-    pub(super) fn is_full(&self) -> bool {
+    fn is_full(&self) -> bool {
         self.problems.len() >= FAULTS_MAX
     }
 

@@ -60,7 +60,7 @@ pub(super) struct StandIn {
     pub(super) detail: String,
     events: usize,
     is_estimated: bool,
-    pub(super) bytes: usize,
+    bytes: usize,
     hasher: Sha256,
     /// The first bytes of the events, with a line feed between two.
     beginning: Vec<u8>,
@@ -87,26 +87,11 @@ pub(super) enum Form {
 impl StandIn {
     /// `fields` is the event, or an object with its legible fields, or empty.
     pub(super) fn of(number: usize, text: &[u8], fields: &[u8], fault: &Rejection) -> Self {
-        Self {
+        let mut room = FIELDS_BYTES_MAX;
+        let mut stand_in = Self {
             number,
             code: fault.0.code.as_str().to_owned(),
             detail: json::truncated(&fault.0.detail, DETAIL_BYTES_MAX).to_owned(),
-            ..Self::quoting(text, fields)
-        }
-    }
-
-    /// One for this event and all that [`Self::add`] gives it.
-    pub(super) fn of_rest(number: usize, text: &[u8], fault: &Rejection) -> Self {
-        Self { code: TOO_MANY_FAULTS.to_owned(), ..Self::of(number, text, &[], fault) }
-    }
-
-    /// The part of [`Self::of`] on which its key depends.
-    pub(super) fn quoting(text: &[u8], fields: &[u8]) -> Self {
-        let mut room = FIELDS_BYTES_MAX;
-        let mut stand_in = Self {
-            number: 0,
-            code: String::new(),
-            detail: String::new(),
             events: 1,
             is_estimated: false,
             bytes: 0,
@@ -116,6 +101,11 @@ impl StandIn {
         };
         stand_in.append(text);
         stand_in
+    }
+
+    /// One for this event and all that [`Self::add`] gives it.
+    pub(super) fn of_rest(number: usize, text: &[u8], fault: &Rejection) -> Self {
+        Self { code: TOO_MANY_FAULTS.to_owned(), ..Self::of(number, text, &[], fault) }
     }
 
     pub(super) fn add(&mut self, text: &[u8]) {
@@ -141,7 +131,13 @@ impl StandIn {
     }
 
     /// Its asset, without outputs.
-    pub(super) fn creation(&self, form: Form, demands: &Demands, salt: &str) -> Create {
+    pub(super) fn creation(
+        &self,
+        form: Form,
+        demands: &Demands,
+        salt: &str,
+        may_quote: bool,
+    ) -> Create {
         let class = demands.class.as_ref();
         let hash = Hash(Sha256::digest(format!("{salt}{}", self.digest())).into());
         let mut summary = Object::default()
@@ -160,6 +156,7 @@ impl StandIn {
         };
         summary = summary.texts("placeholders", &placeholders);
         match class.and_then(readers_of_all) {
+            _ if !may_quote => {}
             None => summary = summary.json("original", &original(TEXT_BYTES_MAX)),
             Some(readers) if readers.is_empty() => {}
             Some(readers) => {

@@ -237,7 +237,7 @@ fn is_element(text: &[u8]) -> bool {
     begins_event(text) && text.trim_ascii_end().strip_suffix(b",").is_some_and(is_one_value)
 }
 
-pub(super) fn begins_event(text: &[u8]) -> bool {
+fn begins_event(text: &[u8]) -> bool {
     text.strip_prefix(b"{").is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\""))
 }
 

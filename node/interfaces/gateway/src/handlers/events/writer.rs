@@ -4,6 +4,7 @@ use std::{collections::HashSet, slice, sync::Arc};
 
 use cairn_client::{
     Create, Error, ErrorCode, NamedRequest, RegisterRules, SealingError, Sent, SigningKey,
+    ledger::class::{Class, ErasureRule},
     seal::SealError,
     writes::{Change, NameUse, Step, WriteRequest},
 };
@@ -45,10 +46,12 @@ pub(super) struct Event {
     pub(super) id: Option<EventId>,
 }
 
-/// The keys under which the ledger may have an event.
-pub(super) struct Traces {
-    pub(super) id: EventId,
-    pub(super) stand_in: Option<NamedRequest>,
+/// A stand-in with its idempotency key.
+pub(super) struct Named<'a> {
+    pub(super) stand_in: &'a StandIn,
+    pub(super) name: Option<NamedRequest>,
+    /// Whether it lacks the id that the request names. No lookup then shows whether its text has an erased event.
+    pub(super) is_unidentified: bool,
 }
 
 /// What the ledger has made of an event or a stand-in.
@@ -113,36 +116,37 @@ impl<'a, 'call> Writer<'a, 'call> {
         Ok(known.into_iter().filter_map(|outcome| outcome.or_else(|| new.next())).collect())
     }
 
-    /// Commits stand-ins, each with its idempotency key, in the first form that the ledger takes.
+    /// Commits stand-ins in the first form that the ledger takes.
     ///
     /// # Errors
     /// Also if the class takes no form of one, because a count of the class would miss it anywhere else.
-    pub(super) fn commit_stand_ins(
-        &self,
-        stand_ins: &[(&StandIn, Option<NamedRequest>)],
-    ) -> Result<(), Rejection> {
+    pub(super) fn commit_stand_ins(&self, stand_ins: &[Named<'_>]) -> Result<(), Rejection> {
         let mut demands = Demands { compare: self.rules.compare, ..Demands::default() };
+        let mut is_erasable = false;
         if let Some(name) = self.class {
             let (class, least_data) = self.call.client.class_with_least_data(name)?;
+            is_erasable = self.is_erasable(&class)?;
             demands.class = Some(class);
             demands.least_data = least_data;
         }
         for part in stand_ins.chunks(STAND_INS_AT_ONCE) {
             let mut open = Vec::from_iter(part);
             for form in [Form::Whole, Form::WithoutFields] {
-                let contents = Vec::from_iter(open.iter().map(|(stand_in, _)| {
-                    let salt = self.keyed_hash(&format!("salt {}", stand_in.digest()));
-                    stand_in.creation(form, &demands, &salt)
-                }));
+                let contents = Vec::from_iter(open.iter().map(
+                    |Named { stand_in, is_unidentified, .. }| {
+                        let salt = self.keyed_hash(&format!("salt {}", stand_in.digest()));
+                        stand_in.creation(form, &demands, &salt, !(is_erasable && *is_unidentified))
+                    },
+                ));
                 let creations = open.iter().zip(&contents);
-                let creations =
-                    creations.map(|((_, name), content)| Creation { content, name: name.as_ref() });
+                let creations = creations
+                    .map(|(Named { name, .. }, content)| Creation { content, name: name.as_ref() });
                 let outcomes = self.commit(&Vec::from_iter(creations), "stand_in")?;
                 let mut refused = Vec::new();
                 for (named, outcome) in open.into_iter().zip(outcomes) {
                     match outcome {
                         Outcome::Refused(why) if form == Form::WithoutFields => {
-                            return Err(takes_no_stand_in(named.0, why));
+                            return Err(takes_no_stand_in(named.stand_in, why));
                         }
                         Outcome::Refused(_) => refused.push(named),
                         Outcome::Written | Outcome::Repeated | Outcome::Incomparable => {}
@@ -154,19 +158,20 @@ impl<'a, 'call> Writer<'a, 'call> {
         Ok(())
     }
 
-    /// Whether the ledger has or had each event. One that cannot be compared counts, as in [`Outcome::Incomparable`].
-    pub(super) fn has_events(&self, events: &[Traces]) -> Result<Vec<bool>, Rejection> {
-        let names = events.iter().flat_map(|Traces { id, stand_in }| {
-            [&id.name, stand_in.as_ref().unwrap_or(&id.name), &id.former_name]
-        });
-        let uses = self.name_uses(&Vec::from_iter(names))?;
-        let has = |uses: &[NameUse; 3]| {
-            !matches!(
-                uses,
-                [NameUse::Unused, NameUse::Unused, NameUse::Unused | NameUse::OtherRequest]
-            )
-        };
-        Ok(uses.as_chunks().0.iter().map(has).collect())
+    /// Whether any version of the class allows an erasure. An event keeps the rule of its own version.
+    fn is_erasable(&self, class: &Class) -> Result<bool, Rejection> {
+        let mut is_erasable = class.erasure != ErasureRule::default();
+        for version in 1..class.version {
+            is_erasable = is_erasable
+                || self
+                    .call
+                    .client
+                    .registered_class(&class.name, Some(version))?
+                    .0
+                    .erasure
+                    .is_some();
+        }
+        Ok(is_erasable)
     }
 
     /// The outcome of each event that its former name decides.
@@ -187,7 +192,7 @@ impl<'a, 'call> Writer<'a, 'call> {
     }
 
     /// What has used each name on the shards that can have events of the class.
-    pub(super) fn name_uses(&self, names: &[&NamedRequest]) -> Result<Vec<NameUse>, Rejection> {
+    fn name_uses(&self, names: &[&NamedRequest]) -> Result<Vec<NameUse>, Rejection> {
         let mut uses = vec![NameUse::Unused; names.len()];
         if names.is_empty() {
             return Ok(uses);
