@@ -54,9 +54,9 @@ pub struct CellValues {
 }
 
 impl Asset {
-    /// The text of each value in the data. Idempotency keys depend on these texts, so they never change.
-    pub fn values(&self) -> impl Iterator<Item = String> {
-        leaves(&self.data).into_iter().filter_map(|(_, value)| value)
+    /// The path and the text of each value in the data. Idempotency keys depend on these, so they never change.
+    pub fn values(&self) -> impl Iterator<Item = (String, String)> {
+        leaves(&self.data).into_iter().filter_map(|(path, value)| Some((path, value?)))
     }
 
     /// The fields, and then the cells that are left out.

@@ -225,11 +225,39 @@ fn other_flags_bring_no_erased_row_back(market: &Market) {
     // The same values for another owner are another row.
     let owned = format!("{import} --owner-column to");
     market.write("guests.csv", "seat,to\nstalls,b\ncircle,b\n");
-    erase(&market.list(&owned)[0]);
+    market.refuses(&owned, "an asset that you have issued was erased");
+    erase(&market.list(&format!("{owned} --again 2-3"))[0]);
     market.write("guests.csv", "seat,to\nbox,b\n");
     market.run(&owned);
     market.write("guests.csv", "seat,to\nstalls,c\n");
     assert_eq!(statuses(&owned), ["committed"]);
     market.write("guests.csv", "place,to\nstalls,b\n");
     market.refuses(&owned, resembles);
+
+    // The last import stays readable, and no row resembles it.
+    market.run("class create visit --erasable-by issuer");
+    let import = "asset import visits.csv --class visit";
+    let imported = |file: &str, flags: &str| {
+        market.write("visits.csv", file);
+        market.list(&format!("{import} {flags}"))
+    };
+    let stops = |file: &str, flags: &str| {
+        market.write("visits.csv", file);
+        market.refuses(&format!("{import} {flags}"), erased);
+    };
+    imported("name,room\nAnn,1\nBen,\nCleo,3\n", "--amount 5")[..2]
+        .iter()
+        .for_each(|it| drop(erase(it)));
+    stops("name\nAnn\n", "");
+    stops("name,room,n\nAnn,1,7\n", "--amount-column n");
+    assert_eq!(imported("name,room,n\nCleo,3,5\n", "--amount-column n")[0]["resubmitted"], true);
+    imported("room,name,note\n4,Dora,late\n", "");
+    // This asset has a key without a fingerprint, like a row of an earlier release.
+    let former =
+        market.run(r#"asset create --class visit --data {"name":"Emil","room":5} --idempotent"#);
+    imported("name,room\nFay,6\n", "");
+    erase(&former);
+    stops("name,room\nEmil,5\n", "--text room");
+    imported("name,room\nGus,7\n", "--again 2");
+    imported("name,room\nHana,8\n", "");
 }

@@ -19,7 +19,7 @@ use cairn_ledger::{
 use cairn_tables::Asset;
 use sha2::{Digest, Sha256};
 
-use super::{Arguments, fingerprint};
+use super::{Arguments, fingerprint::Fingerprint};
 use crate::{
     asset::{
         json_text,
@@ -135,9 +135,15 @@ impl<'a> Issuer<'a> {
         let clear = clear.map_err(|why| failed(why.to_string()))?;
         let again = self.key_of_copy(*copy);
         let signer = again.as_ref().unwrap_or(&self.key);
-        let key_of = |derived| fingerprint::key_with(draft.asset, derived, &self.key);
+        let key_of = |derived| Fingerprint::of(draft.asset).key(derived, &self.key);
         let made = self.protection.repeatable_with_key(&clear, &[signer], *copy, &key_of);
         let mut write = made.map_err(|error| failed(failure(error).message))?;
+        if let [own, derived] = write.keys[..] {
+            let hashes =
+                Fingerprint::of_transaction(draft.asset).map(|it| it.key(derived.hash, &self.key));
+            let others = hashes.into_iter().filter(|hash| *hash != own.hash);
+            write.keys.extend(others.map(|hash| IdempotencyKey { hash, ..own }));
+        }
         // The earlier reading may be no valid transaction, and then no asset has it.
         if let Some(Ok(earlier)) = draft.earlier.as_ref().map(|it| self.sign(it, terms)) {
             for one in [&write.signed, &earlier.signed] {

@@ -1,9 +1,9 @@
 //! Stops at the rows that an earlier import has written with other flags or columns. Their transactions differ, so they
 //! are compared with the issuer's assets that no row accounts for. An erased asset has only its fingerprint. If no row
-//! has that, the other assets say whether it may be of this file.
+//! has that, it is certainly of another file only if this one has all its fields.
 
 use std::{
-    cell::OnceCell,
+    cell::{LazyCell, OnceCell},
     collections::{BTreeMap, HashMap, HashSet},
     iter::Peekable,
 };
@@ -13,7 +13,8 @@ use cairn_client::{ErrorCode, Height, Query, Result as Answer, TransactionId, ap
 use cairn_tables::{Column, Imported, Lookalikes};
 
 use super::{
-    Arguments, fingerprint,
+    Arguments,
+    fingerprint::{self, Fingerprint},
     issuer::{Draft, owners},
     survey::{Existing, Survey, Surveyed},
 };
@@ -35,15 +36,19 @@ pub(super) struct EarlierAssets(Peekable<Box<dyn Iterator<Item = Answer<Asset>>>
 /// The erased assets that no row accounts for.
 #[derive(Default)]
 struct ErasedAssets {
-    by_fingerprint: HashMap<u128, Vec<ErasedAsset>>,
-    /// The issuer's last block so far.
-    block: Option<Height>,
-    /// Whether all its assets in that block are such, and were erased on request. Retention ends every import so.
-    fill_block: bool,
+    by_values: HashMap<u64, Vec<ErasedAsset>>,
+    /// The shapes of the file's rows.
+    shapes: HashSet<u64>,
+    /// The last block with an asset of such a shape.
+    last_import: Option<Height>,
 }
 
 struct ErasedAsset {
     id: TransactionId,
+    shape: u64,
+    /// An import after this block has confirmed the file's columns. Retention erases daily, so there the block of the
+    /// asset counts, and otherwise that of its erasure.
+    doubtful_to: Height,
     /// The results of [`own_amount`] and [`own_owner`].
     amount: Option<String>,
     owner: OnceCell<Option<String>>,
@@ -59,32 +64,40 @@ impl ErasedAssets {
         survey: &Survey<'_>,
         arguments: &Arguments,
     ) {
-        let erasure = asset.erased.as_ref().filter(|_| !is_accounted);
-        let is_first = self.block.replace(asset.created.height) != Some(asset.created.height);
-        self.fill_block = (is_first || self.fill_block)
-            && erasure.is_some_and(|erasure| erasure.ground.as_deref() != Some("retention"));
-        if erasure.is_some() {
-            let metadata = asset.metadata.as_deref().map(json_of).unwrap_or_default();
-            let key =
-                metadata["$cairn"]["idempotency"]["key"].as_str().and_then(|key| key.parse().ok());
-            let fingerprint = key.map_or(0, |key| fingerprint::in_key(&key, &survey.issuer.key));
-            let amount = own_amount(asset, survey, arguments);
-            let erased =
-                ErasedAsset { id: asset.id, amount, owner: OnceCell::new(), has_row: false };
-            self.by_fingerprint.entry(fingerprint).or_default().push(erased);
+        let metadata = asset.metadata.as_deref().map(json_of).unwrap_or_default();
+        let key =
+            metadata["$cairn"]["idempotency"]["key"].as_str().and_then(|key| key.parse().ok());
+        let Fingerprint { values, shape } = match key {
+            Some(key) => Fingerprint::in_key(&key, &survey.issuer.key),
+            // Once imports write keys, an asset without one is no row.
+            None if self.last_import.is_some() => return,
+            None => Fingerprint { values: 0, shape: u64::MAX },
+        };
+        if self.shapes.contains(&shape) {
+            self.last_import = Some(asset.created.height);
         }
+        let Some(erasure) = asset.erased.as_ref().filter(|_| !is_accounted) else { return };
+        let is_retention = erasure.ground.as_deref() == Some("retention");
+        self.by_values.entry(values).or_default().push(ErasedAsset {
+            id: asset.id,
+            shape,
+            doubtful_to: if is_retention { asset.created.height } else { erasure.height },
+            amount: own_amount(asset, survey, arguments),
+            owner: OnceCell::new(),
+            has_row: false,
+        });
     }
 
     /// One that had the values of a row. It counts for each such row, because nothing shows which it was.
     fn asset_of(&mut self, draft: &Draft<'_>, survey: &Survey<'_>) -> Option<TransactionId> {
-        if self.by_fingerprint.is_empty() {
+        if self.by_values.is_empty() {
             return None;
         }
         let number = |amount: &Option<String>| amount.as_ref()?.parse::<f64>().ok();
         let (amount, owner) = (number(&draft.asset.amount), draft.owner());
         let mut found = None;
-        for fingerprint in fingerprint::possible(draft.asset) {
-            for erased in self.by_fingerprint.get_mut(&fingerprint).into_iter().flatten() {
+        for values in fingerprint::possible_values(draft.asset) {
+            for erased in self.by_values.get_mut(&values).into_iter().flatten() {
                 // An owner that cannot be read may be that of the row.
                 let read = || own_owner(&erased.id, survey).ok().flatten();
                 let is_other = |own: &String| {
@@ -101,11 +114,18 @@ impl ErasedAssets {
         found
     }
 
-    /// One that may be a row although no row has its fingerprint, as after a column was removed, or if an earlier
-    /// release wrote it: the file was imported in another form, or nothing is left of the last import to tell.
-    fn suspect(&self, has_lookalikes: bool) -> Option<TransactionId> {
-        let without_row = self.by_fingerprint.values().flatten().filter(|erased| !erased.has_row);
-        without_row.map(|erased| erased.id).min().filter(|_| has_lookalikes || self.fill_block)
+    /// One that may be a row although no row has its values: other rows were imported in another form, or nothing shows
+    /// that the file has its fields, as after a column was removed, or if an earlier release wrote it.
+    fn suspect(&self, rows: &[Surveyed<'_>], has_lookalikes: bool) -> Option<TransactionId> {
+        let possible =
+            LazyCell::new(|| fingerprint::possible_shapes(rows.iter().map(|it| it.0.asset)));
+        let is_doubtful = |erased: &ErasedAsset| {
+            self.last_import <= Some(erased.doubtful_to)
+                && !self.shapes.contains(&erased.shape)
+                && !possible.contains(&erased.shape)
+        };
+        let without_row = self.by_values.values().flatten().filter(|erased| !erased.has_row);
+        without_row.filter(|it| has_lookalikes || is_doubtful(it)).map(|it| it.id).min()
     }
 }
 
@@ -155,7 +175,8 @@ impl EarlierAssets {
         }
         let progress = Progress::counted("comparing", "assets");
         let mut found = BTreeMap::new();
-        let mut erased = ErasedAssets::default();
+        let shapes = rows.iter().map(|(draft, _)| Fingerprint::of(draft.asset).shape).collect();
+        let mut erased = ErasedAssets { shapes, ..ErasedAssets::default() };
         for (count, asset) in (1..).zip(self.0) {
             progress.at(count);
             let asset = match asset {
@@ -188,10 +209,10 @@ impl EarlierAssets {
                 found.entry(draft.asset.row).or_insert(id);
             }
         }
-        if let Some(id) = erased.suspect(!found.is_empty()).filter(|_| !has_unique_field) {
+        if let Some(id) = erased.suspect(rows, !found.is_empty()).filter(|_| !has_unique_field) {
             let why = format!(
                 "an asset that you have issued was erased, such as {id}, and other flags or columns may have made it \
-                 of the row: leave out the rows that were erased, and for the others {REMEDY}"
+                 of the row: remove the erased rows from the file, and for the others {REMEDY}"
             );
             let others =
                 new.iter().map(|draft| draft.asset.row).filter(|row| !found.contains_key(row));
