@@ -19,6 +19,8 @@ use crate::{
     terms::{terms_in, text_of, value_of},
 };
 
+type Reports = Vec<Option<Report>>;
+
 /// A write with derived salt, and all forms in which the ledger may have it.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -120,22 +122,11 @@ impl Client {
     /// that was decided before the call.
     pub fn find_repeated(&self, writes: &[Repeatable]) -> Result<Vec<Option<Report>>> {
         let ids: Vec<_> = writes.iter().flat_map(|it| &it.ids).copied().collect();
-        let keys = writes.iter().flat_map(|it| &it.keys);
-        let keys: Vec<_> = keys.map(|it| LookupKey { payer: it.payer, key: it.hash }).collect();
+        let keys: Vec<_> = writes.iter().flat_map(|it| &it.keys).copied().collect();
         if !keys.is_empty() {
             self.current_height()?;
         }
-        let mut by_id = Vec::new();
-        let mut by_key = Vec::new();
-        while by_id.len() < ids.len() || by_key.len() < keys.len() {
-            let asked = Lookup {
-                ids: ids[by_id.len()..].iter().take(LOOKUP_MAX).copied().collect(),
-                idempotency_keys: keys[by_key.len()..].iter().take(LOOKUP_MAX).copied().collect(),
-            };
-            let found = self.look_up(&asked)?;
-            by_id.extend(found.ids);
-            by_key.extend(found.idempotency_keys);
-        }
+        let (by_id, by_key) = self.look_up_all(&ids, &keys)?;
         let mut by_id = by_id.into_iter();
         let mut by_key = by_key.into_iter();
         let first = |it: &Repeatable| {
@@ -158,15 +149,29 @@ impl Client {
     /// The same for keys of any payers.
     pub(crate) fn find_keys(&self, keys: &[IdempotencyKey]) -> Result<Vec<Option<Report>>> {
         self.current_height()?;
-        let mut reports = Vec::with_capacity(keys.len());
-        for part in keys.chunks(LOOKUP_MAX) {
-            let idempotency_keys =
-                part.iter().map(|it| LookupKey { payer: it.payer, key: it.hash }).collect();
-            reports.extend(
-                self.look_up(&Lookup { ids: Vec::new(), idempotency_keys })?.idempotency_keys,
-            );
+        Ok(self.look_up_all(&[], keys)?.1)
+    }
+
+    /// The reports of any number of ids, and those of keys.
+    fn look_up_all(
+        &self,
+        ids: &[TransactionId],
+        keys: &[IdempotencyKey],
+    ) -> Result<(Reports, Reports)> {
+        let mut by_id = Vec::new();
+        let mut by_key = Vec::new();
+        while by_id.len() < ids.len() || by_key.len() < keys.len() {
+            let keys = keys[by_key.len()..].iter().take(LOOKUP_MAX);
+            let found = self.look_up(&Lookup {
+                ids: ids[by_id.len()..].iter().take(LOOKUP_MAX).copied().collect(),
+                idempotency_keys: keys
+                    .map(|it| LookupKey { payer: it.payer, key: it.hash })
+                    .collect(),
+            })?;
+            by_id.extend(found.ids);
+            by_key.extend(found.idempotency_keys);
         }
-        Ok(reports)
+        Ok((by_id, by_key))
     }
 
     /// The committed form of one write. Fails if that lacks a seal or a reader.
