@@ -141,7 +141,7 @@ pub(super) fn decide(
         let name = name_for_flags(table, at);
         let mut whys = Vec::new();
         if is_hidden && options.hidden.is_none() {
-            whys.push("hidden in the workbook: --hidden skip leaves out what is hidden, --hidden keep imports it".to_owned());
+            whys.push("hidden in the workbook: --hidden skip leaves out what is hidden, --hidden keep reads it".to_owned());
         }
         let path = listed.map_or_else(|| unlisted_path(table, at, &stated), Ok);
         let path = path.map_err(|why| whys.push(why));
@@ -507,7 +507,7 @@ fn reading_doubt(value: &Cell, reading: &Reading, flag: &str) -> String {
     let value = value.shown();
     match reading {
         Reading::Hidden => {
-            "its format hides the value: --hidden skip leaves out what is hidden, --hidden keep imports it".to_owned()
+            "its format hides the value: --hidden skip leaves out what is hidden, --hidden keep reads it".to_owned()
         }
         Reading::Code(shown) | Reading::Padded(shown) => format!(
             "the number {value} is shown as {shown:?}: --text {flag} takes what is shown, --number {flag} the number"

@@ -32,7 +32,7 @@ const AMOUNT_COLUMN: usize = 5;
 const COLUMNS_MAX: usize = 2000;
 
 const GUARD_DOUBT: &str = "an apostrophe stands before =, +, - or @, where exports add one against formulas: \
-    --apostrophes remove drops it, --apostrophes keep imports it";
+    --apostrophes remove drops it, --apostrophes keep leaves it";
 
 /// What becomes of an apostrophe before a text that looks like a formula.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,7 +143,7 @@ fn state_doubt(table: &Table, options: &Options) -> Option<String> {
     let list = row_list(&numbers);
     Some(format!(
         "{}: the exported asset has a state such as {example:?}, which a new one would lack: --skip {list} leaves \
-         out the rows, --keep {list} imports them",
+         out the rows, --keep {list} reads them",
         named_rows(&numbers)
     ))
 }

@@ -29,8 +29,6 @@ pub struct Payout {
     pub identifiers: Vec<(String, Vec<(u64, String)>)>,
     /// For each row, the numbers in its other columns, which may have been the amount. They have a point for decimals.
     pub numbers: BTreeMap<u64, Vec<String>>,
-    /// Whether a reference may be a date whose day and month an earlier run has read in the other order.
-    pub orders_dates: bool,
     /// How many rows `--only` leaves out.
     pub unchosen: usize,
     /// The rows of a batch that any flag leaves out.
@@ -109,12 +107,6 @@ pub(super) fn survey(
     doubts.extend(unused_doubts(&unused));
     let mut payout = Payout { unchosen: count - table.grid.rows.len(), ..Payout::default() };
     let column = |name: &Option<String>| find(name.as_ref()?);
-    let begins_with_year =
-        |text: &str| text.trim_start().get(..4).is_some_and(|it| it.parse::<u16>().is_ok());
-    payout.orders_dates = !options.date.is_empty()
-        || column(&options.reference).is_some_and(|at| {
-            table.grid.rows.iter().any(|row| !begins_with_year(row.cell(at).shown()))
-        });
     if let (Some(owner), Some(amount)) = (column(&options.owner), column(&options.amount))
         && options.batch.is_some()
         && !left_out.is_empty()

@@ -65,7 +65,7 @@ pub(super) fn select(table: &mut Table, options: &Options) -> Vec<String> {
     let hidden: Vec<u64> = hidden.map(|row| row.number).collect();
     if options.hidden.is_none() && !hidden.is_empty() {
         doubts.push(format!(
-            "{}: hidden in the workbook: --hidden skip leaves out what is hidden, --hidden keep imports it",
+            "{}: hidden in the workbook: --hidden skip leaves out what is hidden, --hidden keep reads it",
             named_rows(&hidden)
         ));
     }
@@ -308,7 +308,7 @@ impl Reason {
         let or_last =
             last.filter(|last| *last < numbers[0]).map(|last| format!(" or --last {last}"));
         format!(
-            "{} ({example:?}) may be {what}: --skip {list}{} leaves {them} out, --keep {list} imports {them}",
+            "{} ({example:?}) may be {what}: --skip {list}{} leaves {them} out, --keep {list} reads {them}",
             named_rows(&numbers),
             or_last.unwrap_or_default()
         )

@@ -3,7 +3,7 @@
 //! The keys of other columns are looked up. The name of an earlier batch and the references of a removed column cannot
 //! be derived from the file, so they are read from the payments that the recipients have got.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use cairn_base::exit::Failure;
 use cairn_tables::{Payout, quoted, references};
@@ -99,41 +99,43 @@ fn paid_in_other_form(
         (false, Some(name)) => format!("with --batch {}", quoted(name)),
         (false, None) => "with --batch and a sealed name".to_owned(),
     };
-    let is_of_other_form = |last: &LastPayment| last.is_tagged != request.is_batch;
-    let mut found = Vec::new();
-    // For each shard, the rows whose last payment is of the other form if this key is used.
-    let mut doubtful = vec![Vec::new(); ledger.shards()];
-    for (rows, last_payments) in recipients.iter().zip(ledger.last_payments(recipients)?) {
-        for (payment, [own, other]) in rows.iter().zip(last_payments) {
-            let changed = own.iter().chain(&other).find(|last| is_of_other_form(last));
-            let Some(last) = changed.or(own.as_ref()) else { continue };
-            let LastPayment { amount, reference, is_tagged, has_sealed_reference } = last.clone();
-            let what = if amount == payment.amount {
-                "this amount"
-            } else {
-                "the amount of another column"
-            };
-            let said = |text: Option<&str>| (payment.row, format!("{what} {}", how(text)));
-            match reference.as_deref() {
-                Some(text) if !is_tagged => {
-                    let key = match request.is_batch {
-                        true => references::key(text),
-                        false => batch::first_key(text, &payment.recipient),
-                    };
-                    doubtful[payment.asset.home].push((key, said(Some(text))));
-                }
-                text if is_tagged != request.is_batch => found.push(said(text)),
-                None if !is_tagged && !has_sealed_reference => {
-                    let how = "under a sealed text, which may be the name of a batch";
-                    found.push((payment.row, format!("{what} {how}")));
-                }
-                _ => {}
-            }
+    // A payment without a tag is of the other form if this key is used.
+    let key_of = |payment: &Payment, last: &LastPayment| {
+        let text = last.reference.as_deref().filter(|_| !last.is_tagged)?;
+        Some(match request.is_batch {
+            true => references::key(text),
+            false => batch::first_key(text, &payment.recipient),
+        })
+    };
+    let last_payments = ledger.last_payments(recipients)?.into_iter().flatten();
+    let rows = Vec::from_iter(recipients.iter().flatten().copied().zip(last_payments));
+    let mut used = HashSet::new();
+    for shard in 0..ledger.shards() {
+        let mut keys = Vec::new();
+        for (payment, last) in rows.iter().filter(|(payment, _)| payment.asset.home == shard) {
+            let wanted = if last[1].is_some() { &last[..] } else { &last[..1] };
+            keys.extend(wanted.iter().flatten().filter_map(|last| key_of(payment, last)));
         }
+        let found = ledger.find(shard, &Vec::from_iter(keys.iter().map(String::as_str)))?;
+        used.extend(keys.into_iter().zip(found).filter_map(|(key, it)| it.map(|_| (shard, key))));
     }
-    for (shard, rows) in doubtful.into_iter().enumerate() {
-        let used = ledger.find(shard, &Vec::from_iter(rows.iter().map(|(key, _)| key.as_str())))?;
-        found.extend(rows.into_iter().zip(used).filter_map(|((_, row), used)| used.map(|_| row)));
+    let other_form = |payment: &Payment, last: Option<LastPayment>| {
+        let last = last?;
+        let text = last.reference.as_deref();
+        match key_of(payment, &last) {
+            Some(key) => used.contains(&(payment.asset.home, key)).then(|| how(text)),
+            None if last.is_tagged != request.is_batch => Some(how(text)),
+            None => (!last.is_tagged && !last.has_sealed_reference)
+                .then(|| "under a sealed text, which may be the name of a batch".to_owned()),
+        }
+    };
+    let mut found = Vec::new();
+    for (payment, last) in rows {
+        let [own, other, newest] = last.map(|last| other_form(payment, last));
+        // No later payment would replace one of another amount, so it counts only until the form has changed.
+        let other = newest.and(other).map(|how| format!("the amount of another column {how}"));
+        let what = own.map(|how| format!("this amount {how}")).or(other);
+        found.extend(what.map(|what| (payment.row, what)));
     }
     Ok(found)
 }

@@ -4,12 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use cairn_base::exit::Failure;
 use cairn_client::Difference;
-use cairn_tables::{
-    Payout,
-    references::{
-        are_of_one_series, folded_key, has_lost_characters, has_lost_digits, other_keys,
-        recoded_keys, rewritten_keys, transposed_key, typographic_keys,
-    },
+use cairn_tables::references::{
+    are_of_one_series, folded_key, has_lost_characters, has_lost_digits, other_keys, recoded_keys,
+    rewritten_keys, transposed_key, typographic_keys,
 };
 
 use super::{
@@ -45,13 +42,12 @@ enum Likeness {
     Same,
     /// A date or a number can be two references by chance.
     Rewritten,
-    /// It is another day, unless an earlier run has read the date in another order.
+    /// It is another day, unless an earlier run or a spreadsheet has read the date in another order.
     Transposed,
 }
 
 pub(super) fn mark_paid(
     review: &mut Review,
-    payout: &Payout,
     request: &Request<'_>,
     ledger: &impl Ledger,
     faults: &mut Faults,
@@ -82,7 +78,7 @@ pub(super) fn mark_paid(
     let rows = review.payments.iter();
     let by_key = rows.clone().map(|payment| (folded_key(&payment.reference), payment)).collect();
     let due: Vec<&Payment> = rows.filter(|payment| payment.status == Status::Due).collect();
-    check_spellings(&due, &by_key, payout, request, ledger, faults)
+    check_spellings(&due, &by_key, request, ledger, faults)
 }
 
 /// Finds the rows whose own references are paid on a shard, and compares them with their payments.
@@ -126,7 +122,6 @@ fn mark_by_keys(
 fn check_spellings(
     due: &[&Payment],
     by_key: &HashMap<String, &Payment>,
-    payout: &Payout,
     request: &Request<'_>,
     ledger: &impl Ledger,
     faults: &mut Faults,
@@ -160,9 +155,7 @@ fn check_spellings(
                 Some(other) => found.extend(twin(payment, other)),
             }
         }
-        if payout.orders_dates
-            && let Some(key) = transposed_key(&folded).filter(|key| !by_key.contains_key(key))
-        {
+        if let Some(key) = transposed_key(&folded).filter(|key| !by_key.contains_key(key)) {
             spellings.push(Spelling { payment, key, likeness: Likeness::Transposed });
         }
         if spellings.len() >= SPELLINGS_MAX {

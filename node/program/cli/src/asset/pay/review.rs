@@ -95,8 +95,8 @@ pub(super) struct LastPayment {
     pub(super) has_sealed_reference: bool,
 }
 
-/// For each row of a recipient, the last payment of its amount, and the last of one of its other amounts.
-pub(super) type LastPayments = Vec<[Option<LastPayment>; 2]>;
+/// For each row of a recipient, the last payment of its amount, the last of one of its other amounts, and the last of all.
+pub(super) type LastPayments = Vec<[Option<LastPayment>; 3]>;
 
 /// What the flags say beyond the reading of the file.
 pub(super) struct Request<'a> {
@@ -125,15 +125,12 @@ pub(super) fn unconfirmed(id: TransactionId) -> Failure {
     ))
 }
 
-/// Chooses among the payments with references that the recipient of the rows has got. Other amounts count only since
-/// the last change between batch and references, because no later payment would ever replace them.
+/// Chooses among the payments with references that the recipient of the rows has got.
 pub(super) fn last_among(newest_first: &[LastPayment], rows: &[&Payment]) -> LastPayments {
-    let mut forms = newest_first.chunk_by(|one, other| one.is_tagged == other.is_tagged);
-    let since_change = forms.next().unwrap_or_default();
     let of_row = |row: &&Payment| {
         let own = newest_first.iter().find(|it| it.amount == row.amount);
-        let other = since_change.iter().find(|it| row.other_amounts.contains(&it.amount));
-        [own.cloned(), other.cloned()]
+        let other = newest_first.iter().find(|it| row.other_amounts.contains(&it.amount));
+        [own, other, newest_first.first()].map(Option::<&_>::cloned)
     };
     rows.iter().map(of_row).collect()
 }
@@ -170,7 +167,7 @@ impl Review {
         if request.is_batch {
             batch::mark_paid(&mut review.payments, &plan.payout, request, ledger, faults)?;
         } else {
-            references::mark_paid(&mut review, &plan.payout, request, ledger, faults)?;
+            references::mark_paid(&mut review, request, ledger, faults)?;
         }
         other_flags::check(&review, &plan.payout, request, ledger, faults)?;
         Ok(review)

@@ -483,7 +483,8 @@ fn another_order_of_dates_pays_no_row_again() {
         &[
             (file, day_first, Ok("4100")),
             ("recipient,amount,date|@B,41,03/04/2026|@B,41,03/24/2026", "--reference-column date", Err("row 2…a changed form of")),
-            ("recipient,amount,reference|@B,41,2026-03-04", "", Ok("4100")),
+            ("recipient,amount,reference|@B,41,2026-03-04", "", Err("row 2…a changed form of")),
+            ("recipient,amount,reference|@C,41,2026-03-04", "", Ok("4100")),
         ],
     ]);
 }
@@ -552,6 +553,22 @@ fn a_sealed_batch_without_a_tag_is_not_paid_again_by_references() {
     ledger.pay(&file, &format!("{flags} --new 2-3")).unwrap();
     let (file, flags) = wages(0..2, "third", false);
     ledger.pay(&file, &flags).unwrap();
+}
+
+#[test]
+fn a_batch_without_a_tag_is_not_paid_again_with_another_column_of_amounts() {
+    let file = |n: u8| format!("recipient,id,net,gross\n{},G-{n},71,10{n}", key(0));
+    let gross = "--asset eur --reference-column id --amount-column gross --field net=";
+    for seals in [false, true] {
+        let mut ledger = Memory { seals, omits_tags: true, ..Memory::default() };
+        let net = "--asset eur --batch jan --amount-column net --field gross= --field id=";
+        ledger.pay(&file(1), net).unwrap();
+        ledger.omits_tags = false;
+        let said = ledger.pay(&file(1), gross).unwrap_err();
+        assert!(said.contains("the amount of another column"), "{said}");
+        ledger.pay(&file(2), &format!("{gross} --new 2")).unwrap();
+        ledger.pay(&file(3), gross).unwrap();
+    }
 }
 
 #[test]

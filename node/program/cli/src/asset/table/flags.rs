@@ -126,7 +126,7 @@ const APOSTROPHES: Choices<Apostrophes> = &[
 const DECIMALS: Choices<Decimal> =
     &[("point", Decimal::Point, "1234.5"), ("comma", Decimal::Comma, "1234,5")];
 const HIDDEN: Choices<Hidden> =
-    &[("skip", Hidden::Skip, "Leave them out"), ("keep", Hidden::Keep, "Import them")];
+    &[("skip", Hidden::Skip, "Leave them out"), ("keep", Hidden::Keep, "Read them")];
 const QUOTES: Choices<Quotes> = &[
     ("standard", Quotes::Standard, r#"They enclose a cell, in which "" is one mark"#),
     ("backslash", Quotes::Backslash, r#"They enclose a cell, in which \" is one mark"#),
