@@ -64,6 +64,7 @@ const ROUTES: &[&str] = &[
     "/api/v2/transactions/count",
     "/api/v2/transactions/{id}",
     "/api/v2/transactions/{id}/group",
+    "/api/v2/transactions/{id}/refunds",
     "/api/v2/unique-values",
     "/api/v2/validators",
 ];

@@ -51,6 +51,7 @@ pub(super) mod parameters;
 mod policy;
 mod receipts;
 mod records;
+mod refunds;
 mod related;
 pub(super) mod select;
 mod standing;
@@ -67,6 +68,7 @@ pub(super) fn documented_routes() -> Vec<(&'static str, MethodRouter<Arc<Api>>)>
         ("/api/v2/transactions/{id}", get(transactions::one)),
         ("/api/v2/transactions/{id}/receipt", get(transactions::receipt)),
         ("/api/v2/transactions/{id}/group", get(related::group)),
+        ("/api/v2/transactions/{id}/refunds", get(refunds::of_payment)),
         ("/api/v2/bodies/{hash}", get(related::body)),
         ("/api/v2/idempotency-keys/{payer}/{key}", get(idempotency::one)),
         ("/api/v2/receipts/verify", post(receipts::verify)),

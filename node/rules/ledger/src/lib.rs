@@ -114,6 +114,8 @@ pub mod receipt;
 #[doc(hidden)]
 pub mod recovery;
 #[doc(hidden)]
+pub mod refund;
+#[doc(hidden)]
 pub mod register;
 #[doc(hidden)]
 pub mod registry;

@@ -63,7 +63,7 @@ pub use record::{Move, MoveTerm, Payout};
 #[doc(hidden)]
 pub use tally::Direction;
 pub use tally::{Tallies, Tally};
-pub(crate) use tally::{TallyUpdate, decode_total};
+pub(crate) use tally::{TallyUpdate, decode_total, digits};
 
 /// A version of what this ledger knows and accepts of another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

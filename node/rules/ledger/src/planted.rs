@@ -172,6 +172,10 @@ bugs! {
     FrozenIssues,
     /// The receiver and the authority both pay a payment back.
     ReversedTwice,
+    /// The total of a refund may leave earlier ones out.
+    RefundForgetsEarlier,
+    /// Refunds return more than their limit.
+    RefundBeyondLimit,
     /// A receiver gets shares without signing.
     ReceiverUnasked,
     /// Whoever has spent a share may receive any number.

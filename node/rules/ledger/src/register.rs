@@ -12,10 +12,12 @@ mod syntax;
 pub use entries::{Series, deletion_key, holding_key};
 pub(crate) use entries::{custodian_key, figures_key, named_version_key, record_key};
 use serde::{Deserialize, Serialize};
+pub(crate) use syntax::NUMBER_MAX;
 
 use crate::{
     class::{Comparison, Power, RegisterRules},
     ids::{PublicKey, TransactionId},
+    refund::Refund,
     terms::{ClassReference, add_members},
     transaction::build::BuildError,
 };
@@ -41,6 +43,9 @@ pub(crate) const ADMISSION: [&str; 1] = ["admission"];
 
 /// The term that protocol 7 adds to a freeze.
 pub(crate) const RECALL: [&str; 1] = ["recall"];
+
+/// The term that protocol 7 adds to a TRANSFER.
+pub(crate) const REPAYS: [&str; 1] = ["repays"];
 
 /// The members of `metadata.$cairn` for registers. `Deserialize` is for displays, and checks less than the rules do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,6 +92,9 @@ pub struct RegisterTerms {
     /// payment itself, so a second reversal of another amount is not refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reverses: Option<TransactionId>,
+    /// Makes a TRANSFER a refund. It needs no register.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repays: Option<Refund>,
     /// In an attestation about a key, if its class has `admits`: the next number in the key's [`Series::Admissions`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub admission: Option<u32>,
@@ -213,6 +221,7 @@ impl RegisterTerms {
             &LATER_TERMS_OF_CREATE,
             &LATER_TERMS_OF_TRANSFER,
             &ADMISSION,
+            &REPAYS,
             &RECALL,
         ]
         .iter()

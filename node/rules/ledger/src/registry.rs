@@ -15,7 +15,7 @@
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
 //! | a revision, a claim, a freeze, a handover, an acceptance, an admission | see [`crate::register`] |
-//! | a reversal | the transaction that has paid the payment back |
+//! | a reversal, a refund | see [`crate::refund`] |
 
 mod classes;
 
@@ -129,7 +129,7 @@ pub(crate) fn padded(bytes: &[u8]) -> TransactionId {
 }
 
 /// The number in the first eight bytes of a value.
-fn number_in(value: TransactionId) -> u64 {
+pub(crate) fn number_in(value: TransactionId) -> u64 {
     u64::from_be_bytes(*value.0.first_chunk().expect("a value has 32 bytes"))
 }
 

@@ -24,6 +24,7 @@ mod notices;
 mod policies;
 mod receivers;
 mod records;
+mod refunds;
 mod registers;
 mod splits;
 mod transfer;
@@ -314,18 +315,7 @@ impl Checker<'_, '_> {
         {
             return Err(Refusal::IdempotencyKeyUsed(earlier));
         }
-        self.check_not_reversed(view, transaction)
-    }
-
-    fn check_not_reversed(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
-        if let Some(key) = transaction.reserved().and_then(|reserved| reserved.reversal_key)
-            && !planted!(ReversedTwice)
-            && let Some(reversal) = self.registry.get(view, key)
-        {
-            let why = format_args!("names a payment that transaction {reversal} has paid back");
-            return Err(Rule::ReversalDone.at("metadata.$cairn.reverses", why));
-        }
-        Ok(())
+        self.check_repayment(view, transaction)
     }
 
     fn check_deadline(&self, transaction: &Parsed) -> Result<(), Refusal> {

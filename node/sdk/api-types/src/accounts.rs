@@ -283,6 +283,10 @@ pub struct StatementEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub authority: Option<Act>,
+    /// The payment that the transaction pays back, in whole or in part. Only a real refund has it, from protocol 7 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>, nullable = false)]
+    pub refund_of: Option<TransactionId>,
 }
 
 impl StatementEntry {
@@ -302,7 +306,15 @@ impl From<Movement> for StatementEntry {
         let erased = None;
         let moved = None;
         let authority = None;
-        Self { movement, metadata, erased, moved, decimals: Decimals(0), authority }
+        Self {
+            movement,
+            metadata,
+            erased,
+            moved,
+            decimals: Decimals(0),
+            authority,
+            refund_of: None,
+        }
     }
 }
 

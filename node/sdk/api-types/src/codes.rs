@@ -488,6 +488,15 @@ codes! {
         RecordEditor = "RECORD_EDITOR", 400,
             "A record has editors and none of them has signed, or an editor does more than revise a record that has editors",
             "Sign with the key of a current editor, after the owner has accepted a version of the class with editors";
+        RefundPayment = "REFUND_PAYMENT", 409,
+            "A refund does not go from a receiver of its payment to the payer, or the validator lacks that payment",
+            "Name the transfer or the capture that has paid, and send the refund to a validator that has its block";
+        RefundStale = "REFUND_STALE", 409,
+            "Another refund of the payment came first, or the number or the total is wrong",
+            "Read the refunds of the payment again, and continue them";
+        RefundTooLarge = "REFUND_TOO_LARGE", 409,
+            "The refunds of a payment would be more than the payment",
+            "Pay back at most what is left: `detail` says how much";
         ReversalDone = "REVERSAL_DONE", 409,
             "The receiver or the authority has already paid this payment back",
             "Send no further one: `detail` names the reversal";

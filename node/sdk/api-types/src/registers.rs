@@ -229,6 +229,28 @@ pub struct Admissions {
     pub as_of: Height,
 }
 
+/// What one receiver of a payment, or the authority in its place, has paid back with the term `repays`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Refunds {
+    /// The shares that the receiver has got in the payment.
+    #[serde(with = "crate::accounts::decimal")]
+    #[schema(value_type = schema::Total)]
+    pub paid: u64,
+    /// The number of the refunds. The next one takes this number and 1.
+    pub number: u32,
+    /// The sum of the refunds.
+    #[serde(with = "crate::accounts::decimal")]
+    #[schema(value_type = schema::Total)]
+    pub total: u64,
+    /// The last refund; null if there is none.
+    #[schema(value_type = Option<schema::Id>)]
+    pub last: Option<TransactionId>,
+    /// The height at which this is valid.
+    #[schema(value_type = u64)]
+    pub as_of: Height,
+}
+
 /// A frozen asset from which another was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]

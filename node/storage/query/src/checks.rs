@@ -61,11 +61,12 @@ impl<'c, 'r> Checks<'c, 'r> {
         self.check_admissible(transaction)
     }
 
-    /// Checks the limits of the federation, and the targets of an erasure.
+    /// Checks the limits of the federation, the targets of an erasure, and the payment of a refund.
     pub fn check_admissible(&self, transaction: &Parsed) -> Result<(), Refusal> {
         if let Some(Declaration::Erasure(erasure)) = transaction.declaration() {
             self.query.check_targets(erasure)?;
         }
+        self.query.check_refund(transaction)?;
         self.federation.record().admits(self.next, transaction)
     }
 }

@@ -43,6 +43,7 @@ mod outline;
 mod proofs;
 pub mod pruned;
 mod receipts;
+mod refunds;
 pub mod registers;
 mod registry;
 pub mod streams;

@@ -43,6 +43,8 @@ const RULES_THAT_READ_ENTRIES: &[Rule] = &[
     Rule::NumberTaken,
     Rule::RecordEditor,
     Rule::ClassReceiver,
+    Rule::RefundPayment,
+    Rule::RefundStale,
 ];
 
 /// A transaction that admission rejected.

@@ -62,6 +62,9 @@ pub fn complete_movements(
             _ => None,
         };
         entry.erased = stored.erased;
+        if stored.register.repays.is_some() {
+            entry.refund_of = query.refunded_payment(place)?;
+        }
         entry.authority = stored.register.authority;
         // The decimal places of an asset never change, so the height of its first movement serves for all.
         entry.decimals = match decimals_by_asset.entry(movement.asset_id) {

@@ -21,7 +21,7 @@ use super::{
     federation, idempotency, lineage,
     openapi::CommonFailures,
     parameters::QueryParameters,
-    records, respond, select, standing,
+    records, refunds, respond, select, standing,
 };
 use crate::{
     Api, ApiState, HEIGHT, PathSegment, access::charge_further_request, error::ApiError, v1,
@@ -144,6 +144,7 @@ async fn run_handler(api: Arc<Api>, read: BulkRead) -> Result<Response, ApiError
         ["v2", "idempotency-keys", payer, key] => {
             idempotency::one(api, Ok(Path((payer.to_owned(), key.to_owned()))), uri).await
         }
+        ["v2", "transactions", id, "refunds"] => refunds::of_payment(api, segment(id), uri).await,
         ["v2", "outputs"] if needs_no_search(&uri) => select::outputs(api, uri).await,
         _ => return Err(unserved()),
     })

@@ -17,7 +17,7 @@ use utoipa::{IntoResponses, OpenApi};
 use super::{
     accounts, assets, batch, blocks, bulk, classes, digests, erasures, federation, feed, funds,
     idempotency, lineage, links, lookups, motions, moves, parameters::QueryParameters, policy,
-    receipts, records, related, select, standing, stream, transactions,
+    receipts, records, refunds, related, select, standing, stream, transactions,
 };
 use crate::{ApiState, PathSegment, certified, error::ApiError, json_text};
 
@@ -114,6 +114,7 @@ const SEARCH_ROUTES: [&str; 12] = [
         select::count_transactions,
         select::statements,
         related::group,
+        refunds::of_payment,
         related::body,
         related::spender,
         classes::list,

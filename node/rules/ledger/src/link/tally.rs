@@ -169,7 +169,7 @@ impl Registry<'_> {
 }
 
 /// For `#[serde(with)]`: a number as a string, like the amount of an output.
-pub(super) mod digits {
+pub(crate) mod digits {
     use std::{fmt::Display, str::FromStr};
 
     use serde::{Deserialize, Deserializer, Serializer, de::Error};

@@ -119,6 +119,9 @@ pub(super) const CODES: &[(u16, &str)] = &[
     (113, "RECORD_EDITOR"),
     (114, "REVERSAL_DONE"),
     (115, "CLASS_RECEIVER"),
+    (140, "REFUND_TOO_LARGE"),
+    (141, "REFUND_PAYMENT"),
+    (142, "REFUND_STALE"),
     (150, "RECALL_LOT"),
     (151, "PART_EXPIRY"),
 ];

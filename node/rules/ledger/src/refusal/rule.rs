@@ -142,6 +142,12 @@ pub enum Rule {
     ReversalDone = 114,
     /// A receiver has not signed, or is not admitted.
     ClassReceiver = 115,
+    /// The refunds of a payment would be more than the payment.
+    RefundTooLarge = 140,
+    /// A refund names no payment that its payer has received from its receiver.
+    RefundPayment = 141,
+    /// A refund does not continue the earlier refunds of its payment.
+    RefundStale = 142,
     /// A recall names a lot that is not frozen.
     RecallLot = 150,
     /// A part would expire later than a parent, or never.

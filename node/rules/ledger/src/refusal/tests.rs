@@ -32,6 +32,7 @@ fn numbers_and_codes_never_change() {
         105 ASSET_EXPIRED,106 AUTHORITY_SIGNER,107 AUTHORITY_POWER,108 REVISION_CONFLICT,\
         109 CLASS_SHARES,110 CLASS_CONSERVED,111 CUSTODY_SIGNER,112 NUMBER_TAKEN,113 RECORD_EDITOR,\
         114 REVERSAL_DONE,115 CLASS_RECEIVER,\
+        140 REFUND_TOO_LARGE,141 REFUND_PAYMENT,142 REFUND_STALE,\
         150 RECALL_LOT,151 PART_EXPIRY";
     assert_eq!(known.join(","), expected);
     assert_eq!(RecordedRefusal { number: 999, text: String::new() }.code(), "UNKNOWN");

@@ -27,6 +27,8 @@ pub enum Series<'s> {
     Acceptances(TransactionId),
     /// The attestations about a key in a class with `admits`.
     Admissions(&'s str, PublicKey),
+    /// The refunds of the [`crate::refund::Debt`] with this key.
+    Refunds(OutputReference),
 }
 
 impl Series<'_> {
@@ -47,6 +49,7 @@ impl Series<'_> {
             }
             Self::Handovers(asset) => hashed(&[b"cairn/handover/1", &asset.0, &digits]),
             Self::Acceptances(record) => hashed(&[b"cairn/acceptance/1", &record.0, &digits]),
+            Self::Refunds(debt) => hashed(&[b"cairn/refund/1", &debt.transaction.0, &digits]),
             Self::Admissions(class, key) => {
                 hashed(&[b"cairn/admission/1", class.as_bytes(), &key.0, &digits])
             }

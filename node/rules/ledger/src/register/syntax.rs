@@ -6,12 +6,13 @@ use crate::{
     field::{Field, check_keys},
     limits::{CONDITION_KEYS_MAX, GROUP_MEMBERS_MAX, UNIQUE_FIELDS_MAX},
     protocol::Protocol,
+    refund::Refund,
     refusal::Refusal,
     terms::ClassReference,
 };
 
 /// The last number of a series. The rules also read the entry after it, whose number must fit.
-const NUMBER_MAX: u32 = u32::MAX - 1;
+pub(crate) const NUMBER_MAX: u32 = u32::MAX - 1;
 
 impl RegisterTerms {
     /// Reads each of these terms from `metadata.$cairn`, without regard to the others. `None` if it has none of them.
@@ -39,6 +40,7 @@ impl RegisterTerms {
             edit: reserved.optional("edit", read_edit)?,
             accept: reserved.optional("accept", read_acceptance)?,
             reverses: reserved.optional("reverses", |id| id.hash())?,
+            repays: reserved.optional("repays", Refund::read)?,
             admission: reserved.optional("admission", |number| number.integer(1..=NUMBER_MAX))?,
         })))
     }

@@ -26,6 +26,9 @@ pub(super) fn add_reads(transaction: &Parsed, reserved: &Reserved, reads: &mut R
     if let Some(SeriesEntry { series, number }) = reserved.series_entry(transaction) {
         reads.outputs.extend([series.key(number - 1), series.key(number)]);
     }
+    if let Some(refund) = transaction.register_terms().and_then(|terms| terms.repays) {
+        reads.transactions.push(refund.payment);
+    }
     // The search for the accepted version of a record begins at acceptance 1, and ends there if the record has none.
     if is_revision(transaction) {
         reads.outputs.push(Series::Acceptances(transaction.asset()).key(1));

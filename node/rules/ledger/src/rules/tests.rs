@@ -10,6 +10,7 @@ mod lots;
 mod motions;
 mod protocol_6;
 mod records;
+mod refunds;
 mod registers;
 mod signers;
 mod work;

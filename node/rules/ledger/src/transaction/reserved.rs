@@ -195,7 +195,11 @@ impl Reserved {
 
     /// The first protocol that certainly accepts these terms.
     pub(super) fn earliest_protocol(&self) -> Protocol {
-        if self.register.as_ref().is_some_and(|terms| terms.recall.is_some()) {
+        if self
+            .register
+            .as_ref()
+            .is_some_and(|terms| terms.recall.is_some() || terms.repays.is_some())
+        {
             return Protocol::V7;
         }
         // Every definition of a class counts, because it may use syntax that protocol 6 has added. Only the parser of

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use utoipa::ToSchema;
 
-use super::{FreeForm, Hash, Id, PublicKey};
+use super::{Amount, FreeForm, Hash, Id, PublicKey};
 use crate::{AttachedFile, Reference};
 
 /// A signed transaction of the BigchainDB 2.0 specification. Clients create it with a library or
@@ -164,6 +164,18 @@ struct Terms {
     /// The payment that the first output of a TRANSFER pays back.
     #[schema(required = false)]
     reverses: Id,
+    #[schema(required = false)]
+    repays: RepaysTerm,
+}
+
+/// From protocol 7 on: the first output of a TRANSFER pays `payment` back. `number` and `total` continue the earlier
+/// refunds, and `total` is at most `limit`.
+#[derive(ToSchema)]
+struct RepaysTerm {
+    payment: Id,
+    number: u32,
+    total: Amount,
+    limit: Amount,
 }
 
 /// From protocol 5 on: a revision that an editor of the class signs in place of the owners `from`.

@@ -18,6 +18,7 @@ use crate::{
     field::Field,
     ids::{OutputReference, TransactionId},
     json::Value,
+    refund::Debt,
     refusal::{Refusal, SchemaFault},
     register::{
         DOCUMENT, REASON, RegisterTerms, Series, custodian_key, deletion_key, figures_key,
@@ -90,6 +91,12 @@ pub(super) fn check_terms(
     if register_terms.revision.is_some() && !transaction.is_salted && !transaction.is_erased {
         return invalid("has `revision`, so it needs a random `salt`");
     }
+    if register_terms.repays.is_some()
+        && let [first, others @ ..] = transaction.outputs()
+        && others.iter().any(|other| other.condition.fingerprint() == first.condition.fingerprint())
+    {
+        return invalid("has `repays`, so only the first output may go to the payer");
+    }
     if let Some(authority) = &register_terms.authority {
         if (authority.act == Power::Withdraw) != terms.retire.is_some() {
             return invalid("needs `retire` in a withdrawal, and cannot have it in a reassignment");
@@ -121,6 +128,7 @@ fn check_register_members(field: Field<'_>, operation: Operation) -> Result<(), 
         MemberRule { name: "edit",          needs: &["revision"],          excludes: &["authority", "escrow"] },
         MemberRule { name: "accept",        needs: &["chain"],             excludes: &["revision", "authority", "escrow", "retire", "move"] },
         MemberRule { name: "reverses",      needs: &["chain"],             excludes: &["revision", "accept", "escrow", "retire", "move"] },
+        MemberRule { name: "repays",        needs: &["chain"],             excludes: &["revision", "accept", "escrow", "retire", "move", "reverses"] },
         MemberRule { name: "admission",     needs: &["class", "about"],    excludes: &[] },
     ];
     check_members(field, &rules)
@@ -143,23 +151,8 @@ pub(super) fn reversal_key(
     register_terms: &RegisterTerms,
     transaction: &Parsed,
 ) -> Option<OutputReference> {
-    let payment = register_terms.reverses?;
-    let repaid = transaction.outputs().first()?;
-    // The signers of the first input stand for those who pay. If the authority signs in place of the owners, the owners
-    // are still those who pay.
-    let mut debtors = match register_terms.former_owners() {
-        Some(owners) => Vec::from_iter(owners.iter().map(|key| key.0)),
-        None => Vec::from_iter(transaction.signers(0).map(|key| key.0)),
-    };
-    debtors.sort_unstable();
-    Some(registry::hashed(&[
-        b"cairn/reversal/1",
-        &transaction.asset.0,
-        &payment.0,
-        debtors.as_flattened(),
-        &repaid.condition.fingerprint().sha256,
-        &repaid.amount.to_be_bytes(),
-    ]))
+    let debt = Debt::of(transaction, register_terms.reverses?, register_terms.former_owners());
+    Some(debt.reversal_key(transaction.outputs()[0].amount))
 }
 
 fn named_class<'t>(
@@ -225,9 +218,13 @@ impl Reserved {
         })
     }
 
-    /// The number that an acceptance, an admission, a freeze, a handover or a revision takes.
+    /// The number that an acceptance, an admission, a freeze, a handover, a refund or a revision takes.
     pub(crate) fn series_entry(&self, transaction: &Parsed) -> Option<SeriesEntry<'_>> {
         let register_terms = self.register.as_deref()?;
+        if let Some(refund) = register_terms.repays {
+            let debt = Debt::of(transaction, refund.payment, register_terms.former_owners());
+            return Some(SeriesEntry { series: debt.refunds(), number: refund.number });
+        }
         if let Some(acceptance) = &register_terms.accept {
             let series = Series::Acceptances(transaction.asset);
             return Some(SeriesEntry { series, number: acceptance.number });
@@ -263,6 +260,7 @@ impl Reserved {
         if let Some(SeriesEntry { series, number }) = self.series_entry(transaction) {
             entries.push((series.key(number), id));
         }
+        entries.extend(register_terms.repays.map(|refund| refund.total_entry(id)));
         if let Some(handover) = register_terms.custody {
             entries.push((custodian_key(id), TransactionId(handover.custodian.0)));
         }

@@ -15,7 +15,7 @@ use crate::{
     protocol::Protocol,
     refusal::{Refusal, SchemaFault},
     register::{
-        ADMISSION, LATER_TERMS_OF_CREATE, LATER_TERMS_OF_TRANSFER, RECALL, RegisterTerms,
+        ADMISSION, LATER_TERMS_OF_CREATE, LATER_TERMS_OF_TRANSFER, RECALL, REPAYS, RegisterTerms,
         TERMS_OF_CREATE, TERMS_OF_TRANSFER,
     },
     terms::{ClassReference, Declares, Escrow, File, GroupMember, Subject, Terms},
@@ -51,6 +51,7 @@ pub(super) fn check_names(
             NAMES_IN_TRANSFER,
             names_if(protocol.has_registers(), &TERMS_OF_TRANSFER),
             names_if(protocol.has_living_registers(), &LATER_TERMS_OF_TRANSFER),
+            names_if(protocol.bounds_refunds(), &REPAYS),
         ])?,
         Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
             reserved.only(NAMES_IN_GOVERNANCE)?;
