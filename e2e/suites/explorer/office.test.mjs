@@ -96,7 +96,7 @@ test('the first screen of a phone has the state of a record, and the freeze of a
   const split = (asset, name) => by('Registry', `asset split ${asset} --part {"name":"${name}"} --part {"name":"Dust"}`).assets[0]
   const rough = create('Registry', { name: 'Rough' }, '--class', 'stone')
   const cut = split(split(rough, 'Half'), 'Cut')
-  by('Registry', `authority freeze --asset ${rough} --reason Stolen`)
+  by('Registry', `authority freeze --asset ${rough} --no-descendants --reason Stolen`)
   await page.goto(`${root}/explorer/assets/${cut}`)
   assert.match(await page.locator('.alert').innerText(), /^Made from a frozen asset\s+It was made from Rough .*Stolen/s)
   assert.deepEqual(JSON.parse(await read(`assets/${cut}`)).state.frozen_parents.map((it) => it.asset_id), [rough])

@@ -209,7 +209,13 @@ fn freezes_and_recalls_share_requests_and_blocks() {
         ledger.measure(costs, "freezes of keys", |client| {
             let freeze = |_| {
                 let target = FreezeTarget::Key("food".to_owned(), keys::generate().public());
-                Change::Freeze { target, frozen: true, reason: "fraud".to_owned(), otherwise: None }
+                Change::Freeze {
+                    target,
+                    frozen: true,
+                    reason: "fraud".to_owned(),
+                    recall: None,
+                    otherwise: None,
+                }
             };
             ledger.write(client, (0..size).map(freeze))
         });

@@ -436,7 +436,11 @@ fn whatever_shows_an_asset_says_that_it_is_stopped_and_names_the_unit() {
     market.run(r#"asset create --class stone --data {"n":1}"#);
     market.run(r#"asset split stone/1 --part {"n":2} --part {"n":3}"#);
     market.run(r#"asset split stone/2 --part {"n":4}"#);
-    let freeze = market.run("authority freeze --asset stone/1 --reason stolen --key c");
+    let line = "authority freeze --asset stone/1 --reason stolen --key c";
+    assert!(
+        market.shell.fails(1, &line.split(' ').collect::<Vec<_>>()).contains("--no-descendants")
+    );
+    let freeze = market.run(&format!("{line} --no-descendants"));
     assert_eq!(freeze["parts"].as_array().unwrap().len(), 3);
     assert!(market.says("asset show stone/4").contains("PARENT FROZEN"));
 

@@ -27,9 +27,6 @@ const NEWEST: usize = 5;
 /// A longer reason is cut. The page of its transaction has all of it.
 const REASON_CHARS_MAX: usize = 200;
 
-/// The beginning of the note that clients add to the reason when they freeze a descendant.
-const RECALL_NOTE: &str = " [recall of ";
-
 /// What a statement does.
 pub(super) enum Act {
     Freeze(Freeze),
@@ -111,22 +108,10 @@ pub(super) fn authority(reader: &Reader, class: &str, signers: &[String]) -> Mar
 pub(super) fn reason(content: &Raw, is_erased: bool) -> Markup {
     html! {
         @match data::member(content, REASON).and_then(|it| data::one_line(&it, REASON_CHARS_MAX)) {
-            Some(text) => { "Reason: " q.reason { bdi { (without_recall_note(&text)) } } }
+            Some(text) => { "Reason: " q.reason { bdi { (text) } } }
             None => @if is_erased { "The reason was erased." },
         }
     }
-}
-
-/// Whether a freeze belongs to the recall of another asset.
-pub(super) fn is_of_recall(content: &Raw) -> bool {
-    let reason =
-        data::member(content, REASON).and_then(|reason| data::one_line(&reason, usize::MAX));
-    reason.is_some_and(|reason| reason.contains(RECALL_NOTE))
-}
-
-/// The note has only an id, and the page shows what the asset was made from.
-fn without_recall_note(reason: &str) -> &str {
-    reason.rsplit_once(RECALL_NOTE).map_or(reason, |(text, _)| text)
 }
 
 /// By whom and when.

@@ -70,7 +70,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
         let alerts = match end {
             Some(end) => end,
             None if state.retired && state.frozen_by.is_none() => html! {},
-            None => passport::alerts(reader, &asset, &standing)?,
+            None => passport::alerts(reader, &asset, &standing, &state)?,
         };
         let is_record = standing.revision > 0;
         let content = html! {

@@ -68,14 +68,21 @@ pub(super) fn alerts(
     reader: &Reader,
     asset: &Asset,
     standing: &Standing,
+    state: &AssetState,
 ) -> Result<Markup, ApiError> {
     Ok(html! {
         @if let Some(expires_ms) = standing.expires_ms.filter(|_| standing.is_expired(reader.now_ms)) {
             (alert("Expired", &html! { p { "It was valid until " (end_of_validity(expires_ms)) ". It cannot get another owner." } }))
+        } @else if let (Some(parent), Some(expires_ms)) = (&state.expires_with, state.expires_ms.filter(|ms| *ms <= reader.now_ms)) {
+            (alert("Expired", &html! { p { "It was made from " (reader.asset(parent)?) ", which was valid until " (end_of_validity(expires_ms)) "." } }))
         }
         @if let Some(id) = &standing.frozen_by {
-            @let is_recalled = reader.created(id).is_ok_and(|freeze| acts::is_of_recall(&freeze.data));
-            (frozen(reader, if is_recalled { "Recalled" } else { "Frozen" }, &html! { "The authority of its class has frozen it, so its owner cannot sell or transfer it." }, id)?)
+            @let text = html! {
+                "The authority of its class has frozen it"
+                @if let Some(lot) = &state.recall { " in the recall of " (reader.asset(lot)?) }
+                ", so its owner cannot sell or transfer it."
+            };
+            (frozen(reader, if state.recall.is_some() { "Recalled" } else { "Frozen" }, &text, id)?)
         } @else if let Some(id) = freeze_of_only_owner(reader, asset)? {
             (frozen(reader, "Its owner is frozen", &html! { "The authority of its class has frozen the key of its owner, who cannot sell or transfer it." }, &id)?)
         }

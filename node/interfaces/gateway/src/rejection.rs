@@ -295,6 +295,7 @@ fn of_terms(error: &TermsError) -> Rejection {
         TermsError::NoPower(..) => (ErrorCode::AuthorityPower, "asset"),
         TermsError::NotOwner(_) => (ErrorCode::OwnerMismatch, "owner"),
         TermsError::OtherParty { .. } => (ErrorCode::OwnerMismatch, "by"),
+        TermsError::ReasonOfRecall => (ErrorCode::FieldValue, "reason"),
         TermsError::OneParty(_) => (ErrorCode::FieldValue, "to"),
         TermsError::DeadlinePassed(_) | TermsError::LedgerAhead(_) => {
             (ErrorCode::FieldValue, "until")

@@ -72,6 +72,9 @@ pub(super) struct Freeze {
     /// With --asset: also all that was made from it, which is a recall or its end
     #[arg(long, requires = "asset")]
     descendants: bool,
+    /// With --asset: only the asset itself. The freeze of an asset with parts needs this or --descendants
+    #[arg(long, requires = "asset", conflicts_with = "descendants")]
+    no_descendants: bool,
     #[command(flatten)]
     decision: Decision,
 }
@@ -192,7 +195,7 @@ fn reason_of(client: &Client, statement: &TransactionId) -> Result<Option<String
 }
 
 fn set_frozen(
-    Freeze { target, descendants, decision }: &Freeze,
+    Freeze { target, descendants, no_descendants, decision }: &Freeze,
     frozen: bool,
     context: &Context,
 ) -> Result<Printed, Failure> {
@@ -207,6 +210,14 @@ fn set_frozen(
             ));
         }
         return recall(&ledgers, asset, frozen, reason, keys);
+    }
+    // Ignore errors: a ledger without a search index must take the freeze too, and `note_not_stopped` warns of them.
+    if let Some(asset) = asset.filter(|_| frozen && !no_descendants)
+        && let Some(part) = parts_of(&ledgers, &asset).unwrap_or_default().first()
+    {
+        return Err(Failure::general(format!(
+            "nothing is frozen: assets such as {part} were made from it. Add --descendants to freeze them too, or --no-descendants to leave them free"
+        )));
     }
     // The freeze of a mistyped key would leave the right one free.
     known_keys::check(

@@ -87,17 +87,21 @@ pub struct AssetState {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<schema::Id>, nullable = false)]
     pub frozen_by: Option<TransactionId>,
+    /// The lot to whose recall that freeze belongs. The end of that recall ends the freeze.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>, nullable = false)]
+    pub recall: Option<TransactionId>,
     /// The frozen assets from which it was made, also through other parts. Their freezes do not stop it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub frozen_parents: Vec<FrozenParent>,
-    /// The assets from which it was made, and whose last shares an authority has withdrawn.
+    /// The assets from which it was made, and that are withdrawn, or were before a further issue.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<schema::Id>)]
     pub withdrawn_parents: Vec<TransactionId>,
     /// `true` if `frozen_parents` may lack some, because it has more than 256 ancestors, or one is pruned.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub parents_unchecked: bool,
-    /// The authority's withdrawal that took its last shares on this ledger. Its metadata has the reason.
+    /// The authority's last withdrawal of its shares, if none is left. Its metadata has the reason.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<schema::Id>, nullable = false)]
     pub withdrawn_by: Option<TransactionId>,
@@ -107,10 +111,14 @@ pub struct AssetState {
     /// `true` if it has no share left on this ledger, and may have some on another.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub moved_away: bool,
-    /// The first moment at which it is expired, in Unix milliseconds.
+    /// The first moment at which it is expired, or an asset from which it was made, in Unix milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub expires_ms: Option<u64>,
+    /// The asset from which it was made, if that expires first. Only a split before protocol 7 makes such a part.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Id>, nullable = false)]
+    pub expires_with: Option<TransactionId>,
     /// `true` if it is a deleted record.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deleted: bool,
@@ -156,7 +164,7 @@ impl AssetState {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum AssetStatus {
-    /// An authority has withdrawn its last shares.
+    /// An authority has withdrawn shares of it, and none is left.
     Withdrawn,
     /// An authority has frozen it.
     Frozen,
@@ -201,6 +209,12 @@ pub struct Relative {
     pub holders: Vec<Holder>,
     /// Whether those are all.
     pub holders_complete: bool,
+    /// The newest 100 outputs that their owners have retired, also in a split.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub used_by: Vec<Holder>,
+    /// `true` if it may have more of those.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more_used_by: bool,
     /// The key that its last handover names.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<schema::PublicKey>, nullable = false)]
@@ -211,7 +225,16 @@ pub struct Relative {
 impl Relative {
     /// An asset without holders.
     pub fn new(asset: Asset, status: AssetStatus, state: AssetState) -> Self {
-        Self { asset, status, state, holders: Vec::new(), holders_complete: true, custodian: None }
+        Self {
+            asset,
+            status,
+            state,
+            holders: Vec::new(),
+            holders_complete: true,
+            used_by: Vec::new(),
+            more_used_by: false,
+            custodian: None,
+        }
     }
 }
 
@@ -269,6 +292,16 @@ impl FrozenParent {
     pub fn new(asset_id: TransactionId, frozen_by: TransactionId) -> Self {
         Self { asset_id, frozen_by }
     }
+}
+
+/// Protocol 6 has no term for a recall. There, this note and `ID]` follow the reason in the freeze of a descendant.
+#[doc(hidden)]
+pub const RECALL_NOTE: &str = " [recall of ";
+
+/// The lot that the [`RECALL_NOTE`] of a reason names.
+#[doc(hidden)]
+pub fn recall_in_reason(reason: &str) -> Option<TransactionId> {
+    reason.rsplit_once(RECALL_NOTE)?.1.strip_suffix(']')?.parse().ok()
 }
 
 /// Whether the authority of a class has frozen an asset or a key.

@@ -1,6 +1,6 @@
 //! The acts of a class's authority: freezes, reassignments and withdrawals.
 
-use cairn_api_types::registers::{Freezes, Standing};
+use cairn_api_types::registers::{Freezes, RECALL_NOTE, Standing};
 use cairn_base::clock;
 use cairn_ledger::{
     register::{Act, Freeze, REASON, RegisterTerms, Revision},
@@ -176,7 +176,7 @@ impl Client {
         signers: &[PublicKey],
     ) -> Result<Option<Prepared>> {
         let (class, subject) = self.freeze_subject(target)?;
-        self.freeze_statement((&class, subject), frozen, reason, signers)
+        self.freeze_statement((&class, subject), frozen, reason, None, signers)
     }
 
     pub(crate) fn freeze_subject(&self, target: &FreezeTarget) -> Result<(String, Subject)> {
@@ -205,12 +205,22 @@ impl Client {
         (class, subject): (&str, Subject),
         frozen: bool,
         reason: &str,
+        recall: Option<TransactionId>,
         signers: &[PublicKey],
     ) -> Result<Option<Prepared>> {
-        let Some(number) = self.next_freeze_number((class, subject), frozen, reason)? else {
+        let Some(number) = self.next_freeze_number((class, subject), frozen, recall)? else {
             return Ok(None);
         };
         let mut terms = RegisterTerms::default();
+        let mut reason = reason.to_owned();
+        let has_note =
+            frozen && matches!(subject, Subject::Asset(_)) && reason.contains(RECALL_NOTE);
+        if (recall.is_some() || has_note) && !self.has_recalls()? {
+            let lot = recall.ok_or(TermsError::ReasonOfRecall)?;
+            reason = format!("{reason}{RECALL_NOTE}{lot}]");
+        } else {
+            terms.recall = recall;
+        }
         terms.freeze = Some(Freeze { class: class.to_owned(), number, frozen });
         self.numbered_statement(subject, &terms, &json!({REASON: reason}).to_string(), signers)
             .map(Some)
@@ -221,7 +231,7 @@ impl Client {
         &self,
         (class, subject): (&str, Subject),
         frozen: bool,
-        reason: &str,
+        recall: Option<TransactionId>,
     ) -> Result<Option<u32>> {
         self.current_height()?;
         let last = match subject {
@@ -231,8 +241,10 @@ impl Client {
         };
         let is_frozen = |node: &Self| Ok(node.freezes_in_known_class(class, subject)?.frozen);
         if last.frozen == frozen && self.agreed_or_proven("the freeze", is_frozen)? == frozen {
-            if let (true, Subject::Asset(asset), Some(freeze)) = (frozen, subject, last.id) {
-                self.check_outlasts_recalls(asset, &freeze, reason)?;
+            if let (true, None, Subject::Asset(asset), Some(freeze)) =
+                (frozen, recall, subject, last.id)
+            {
+                self.check_outlasts_recalls(asset, &freeze)?;
             }
             return Ok(None);
         }
@@ -248,7 +260,8 @@ impl Client {
         keys: &[&SigningKey],
     ) -> Result<Option<Sent>> {
         repeated(|| {
-            let statement = self.freeze_statement(what, frozen, reason, &public_keys(keys)?)?;
+            let statement =
+                self.freeze_statement(what, frozen, reason, None, &public_keys(keys)?)?;
             statement.map(|it| self.send_until_decided(it, keys)).transpose()
         })
     }

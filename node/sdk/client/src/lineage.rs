@@ -5,7 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use cairn_api_types::{AssetNow, registers::Relative};
+use cairn_api_types::{
+    AssetNow,
+    registers::{Relative, recall_in_reason},
+};
 use cairn_ledger::register::REASON;
 
 use crate::{
@@ -16,9 +19,6 @@ use crate::{
 
 /// How often a recall looks for parts that were made while it froze the others.
 const ROUNDS_MAX: usize = 10;
-
-/// The beginning of the note that follows the reason in the freeze of a descendant.
-const RECALL_NOTE: &str = " [recall of ";
 
 /// The descendants of a recalled asset, after [`Client::recall`] or [`Client::end_recall`].
 #[derive(Clone, Debug, Default)]
@@ -131,6 +131,13 @@ impl Client {
         request: &RecallRequest<'_>,
         sent: &mut Vec<Sent>,
     ) -> Result<Recall> {
+        let ledgers = self.shards().map_or_else(|| vec![self.clone()], |it| it.all().to_vec());
+        for ledger in ledgers {
+            // After an upgrade, a note in the reason no longer marks a recall. So no remembered status will do.
+            if !ledger.has_recalls()? {
+                ledger.current_status()?;
+            }
+        }
         if request.frozen {
             self.freeze_descendants(asset, request, sent)
         } else {
@@ -144,7 +151,7 @@ impl Client {
         request: &RecallRequest<'_>,
     ) -> Result<Recall> {
         let mut sent = Vec::new();
-        self.write_freezes(&[*asset], request, &mut sent)?;
+        self.write_freezes(&[*asset], request, None, &mut sent)?;
         let recall = self.change_descendants(asset, request, &mut sent)?;
         Ok(Recall { sent, ..recall })
     }
@@ -155,8 +162,8 @@ impl Client {
         request: &RecallRequest<'_>,
         sent: &mut Vec<Sent>,
     ) -> Result<Recall> {
-        let reason = format!("{}{RECALL_NOTE}{asset}]", request.reason);
-        let request = RecallRequest { reason: &reason, ..*request };
+        let at_home = |shards: &Shards| shards.id_on(shards.home(asset)?, asset);
+        let lot = self.shards().map_or(Ok(*asset), |shards| at_home(&shards))?;
         let mut powers = Powers { client: self, keys: request.keys, of_classes: HashMap::new() };
         for _ in 0..ROUNDS_MAX {
             RequestEnd::check(request.end)?;
@@ -175,7 +182,7 @@ impl Client {
             if due.is_empty() {
                 return Ok(recall);
             }
-            self.write_freezes(&due, &request, sent)?;
+            self.write_freezes(&due, request, Some(lot), sent)?;
         }
         Err(PaymentError::Contended(ROUNDS_MAX).into())
     }
@@ -199,7 +206,7 @@ impl Client {
                 recall.frozen.push(asset.id);
             }
         }
-        self.write_freezes(&due, request, sent)?;
+        self.write_freezes(&due, request, None, sent)?;
         Ok(recall)
     }
 
@@ -215,7 +222,7 @@ impl Client {
             }
         }
         let recalled = self.read_each(&frozen, |client, (id, freeze)| -> Result<_> {
-            Ok(client.home_of(id)?.is_of_a_recall(freeze)?.then_some(*id))
+            Ok(client.home_of(id)?.is_of_a_recall(id, freeze)?.then_some(*id))
         });
         recalled.into_iter().filter_map(Result::transpose).collect()
     }
@@ -250,28 +257,34 @@ impl Client {
         Ok(lineage.made_from_stopping())
     }
 
-    /// Fails if a freeze for this reason finds only that of a recall, which [`Client::end_recall`] would end.
+    /// Fails if a freeze finds only that of a recall, which [`Client::end_recall`] would end.
     pub(crate) fn check_outlasts_recalls(
         &self,
         asset: TransactionId,
         freeze: &TransactionId,
-        reason: &str,
     ) -> Result<()> {
-        match self.is_of_a_recall(freeze) {
-            Ok(true) if !reason.contains(RECALL_NOTE) => {
-                Err(crate::TermsError::Recalled(asset).into())
-            }
+        match self.is_of_a_recall(&asset, freeze) {
+            Ok(true) => Err(crate::TermsError::Recalled(asset).into()),
             Err(error) if !error.is_pruned() => Err(error),
             _ => Ok(()),
         }
     }
 
-    fn is_of_a_recall(&self, freeze: &TransactionId) -> Result<bool> {
+    /// Whether the ledger has the term `recall`.
+    pub(crate) fn has_recalls(&self) -> Result<bool> {
+        Ok(self.status_with_protocol()?.rules().has_recalls())
+    }
+
+    fn is_of_a_recall(&self, asset: &TransactionId, freeze: &TransactionId) -> Result<bool> {
         let transaction = self.transaction(freeze)?;
+        if transaction.register_terms().is_some_and(|terms| terms.recall.is_some()) {
+            return Ok(true);
+        }
         let whole: serde_json::Value =
             serde_json::from_slice(transaction.bytes()).unwrap_or_default();
-        let reason = whole["asset"]["data"][REASON].as_str();
-        Ok(reason.is_some_and(|reason| reason.contains(RECALL_NOTE)))
+        let has_note = whole["asset"]["data"][REASON].as_str().and_then(recall_in_reason).is_some();
+        // Only the validator knows whether the note is older than the upgrade.
+        Ok(has_note && (!self.has_recalls()? || self.asset_state(asset)?.recall.is_some()))
     }
 
     /// An earlier call may have reached only some shards.
@@ -300,11 +313,12 @@ impl Client {
         &self,
         assets: &[TransactionId],
         &RecallRequest { frozen, reason, keys, end }: &RecallRequest<'_>,
+        recall: Option<TransactionId>,
         sent: &mut Vec<Sent>,
     ) -> Result<()> {
         let request = |asset: &TransactionId| {
             let (target, reason) = (FreezeTarget::Asset(*asset), reason.to_owned());
-            let change = Change::Freeze { target, frozen, reason, otherwise: None };
+            let change = Change::Freeze { target, frozen, reason, recall, otherwise: None };
             let steps = vec![Step { change, signers: keys.to_vec() }];
             WriteRequest { end: end.cloned(), ..WriteRequest::new(steps, None) }
         };
@@ -456,6 +470,8 @@ impl Shards {
             let AssetNow { asset, holders, holders_complete, .. } = answer.json()?;
             relative.holders.extend(holders);
             relative.holders_complete &= holders_complete;
+            // Only the shard that has listed it names those who have retired shares.
+            relative.more_used_by = true;
             if shard.index() == home.index() {
                 relative.asset = crate::api::Asset { state: None, status: None, ..asset };
                 relative.state = shard.asset_state(&id)?;

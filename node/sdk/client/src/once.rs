@@ -68,7 +68,13 @@ impl Write<'_> {
             Self::Act(act) => Change::Act(act.clone()),
             Self::Freeze { target, frozen, reason } => {
                 let reason = reason.to_owned();
-                Change::Freeze { target: target.clone(), frozen, reason, otherwise: None }
+                Change::Freeze {
+                    target: target.clone(),
+                    frozen,
+                    reason,
+                    recall: None,
+                    otherwise: None,
+                }
             }
         }
     }

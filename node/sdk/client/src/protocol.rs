@@ -110,7 +110,7 @@ impl Client {
         self.0.state.is_writable.load(Relaxed)
     }
 
-    fn current_status(&self) -> Result<Status> {
+    pub(crate) fn current_status(&self) -> Result<Status> {
         Ok(self.status_at(&format!("{STATUS}?current=true"))?.0)
     }
 

@@ -42,6 +42,8 @@ pub struct Epoch {
     pub order_to: Position,
     /// The validators.
     pub set: Arc<ValidatorSet>,
+    /// The protocol of its blocks. An upgrade begins an epoch.
+    rules: Protocol,
     /// The elections that concluded in that block.
     elections: Vec<Election>,
 }
@@ -97,7 +99,7 @@ impl History {
         let set = Arc::clone(tip.set());
         let made = Height(0);
         let order_to = Position(0);
-        let epochs = vec![Epoch { made, order_to, set, elections: Vec::new() }];
+        let epochs = vec![Epoch { made, order_to, set, rules: tip.rules(), elections: Vec::new() }];
         let tip = RwLock::new(tip);
         let steps = RwLock::default();
         Self {
@@ -270,7 +272,7 @@ impl History {
             self.changes.push(SetChange::of(block, &self.epoch().set, tip.record()));
             let elections = self.tip.get_mut().record().concluded(height, &parsed);
             let set = Arc::clone(tip.set());
-            self.epochs.push(Epoch { made: height, order_to, set, elections });
+            self.epochs.push(Epoch { made: height, order_to, set, rules: tip.rules(), elections });
         }
         let replaced = self.steps.get_mut().add(&block.header, self.tip.get_mut(), &tip);
         *self.tip.get_mut() = tip;
@@ -436,6 +438,11 @@ impl History {
     /// The rules of the next block.
     pub fn rules(&self) -> Protocol {
         self.tip.read().rules()
+    }
+
+    /// The rules of the block at a height.
+    pub fn rules_at(&self, height: Height) -> Protocol {
+        self.epoch_at(height).rules
     }
 
     /// The epoch of the next block.

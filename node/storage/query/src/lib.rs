@@ -38,6 +38,7 @@ mod digests;
 mod erased;
 mod feed;
 mod lists;
+mod lots;
 pub mod origin;
 mod outline;
 mod proofs;
@@ -50,6 +51,7 @@ pub mod streams;
 mod visible;
 
 pub use checks::Checks;
+pub use lots::Retirement;
 pub use outline::Outline;
 pub use visible::KnownErasures;
 
@@ -126,6 +128,7 @@ pub struct Query {
     activity: Mutex<Vec<activity::BlockActivity>>,
     proofs: Mutex<proofs::ProofCache>,
     outlines: Mutex<outline::OutlineCache>,
+    retirements: Mutex<lots::RetirementCache>,
     authorities: Mutex<erased::AuthorityCache>,
     /// Counts the changes of stored blocks, so that a block that was read before a change is not cached after it.
     generation: AtomicU64,
@@ -153,6 +156,7 @@ impl Query {
             activity: Mutex::default(),
             proofs: Mutex::default(),
             outlines: Mutex::default(),
+            retirements: Mutex::default(),
             authorities: Mutex::default(),
             generation: AtomicU64::new(0),
             list_max: LIST_MAX,
@@ -351,6 +355,7 @@ impl Query {
         recent_blocks.clear();
         *self.proofs.lock() = proofs::ProofCache::default();
         self.outlines.lock().clear();
+        self.retirements.lock().clear();
     }
 
     /// Reads a block through the cache.

@@ -42,6 +42,8 @@ pub struct Outline {
     pub retires: bool,
     /// Whether it is an authority's withdrawal.
     pub is_withdrawal: bool,
+    /// The shares that it creates or issues, less those that it retires.
+    pub issued_less_retired: i128,
     /// The size of its JSON text.
     pub size_bytes: usize,
 }
@@ -76,6 +78,15 @@ fn parse(bytes: &[u8], place: Place) -> Result<Outline, StoreError> {
     let id = id_in(&transaction).ok_or_else(|| unreadable(place, "it has no id"))?;
     let terms = terms_in(transaction.get("metadata"));
     let authority = register_terms_in(transaction.get("metadata")).authority;
+    let outputs = transaction.get("outputs").and_then(Value::as_array).unwrap_or_default();
+    let amount_of = |output: &Value<'_>| output.get("amount")?.as_str()?.parse::<i128>().ok();
+    let is_create = transaction.get("operation").and_then(Value::as_str) == Some("CREATE");
+    let issued: i128 = if is_create && terms.payout().is_none() {
+        outputs.iter().filter_map(amount_of).sum()
+    } else {
+        0
+    };
+    let retired = terms.retire.and_then(|index| amount_of(outputs.get(index as usize)?));
     Ok(Outline {
         id,
         asset: transaction.get("asset").and_then(id_in).or(terms.paid_asset()).unwrap_or(id),
@@ -84,6 +95,7 @@ fn parse(bytes: &[u8], place: Place) -> Result<Outline, StoreError> {
         is_payout: terms.payout().is_some(),
         retires: terms.retire.is_some(),
         is_withdrawal: authority.is_some_and(|authority| authority.act == Power::Withdraw),
+        issued_less_retired: issued - retired.unwrap_or(0),
         parents: terms.parents,
         size_bytes: bytes.len(),
     })

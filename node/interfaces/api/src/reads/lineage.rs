@@ -15,6 +15,7 @@ use super::{
     assets::creation_place,
     records::present_asset,
     state::StateReader,
+    stored::StoredTransaction,
     unspent::{self, AssetOutputs, HOLDERS_DEFAULT, Unspent},
 };
 use crate::error::ApiError;
@@ -264,10 +265,39 @@ pub(crate) fn read_relative(
     if query.rules_of_asset(member.id)?.custody {
         relative.custodian = query.standing(member.id, as_of)?.custodian;
     }
+    if states.is_complete() {
+        add_users(query, &mut relative, as_of)?;
+    }
     // A holder and a frozen ancestor each take about so many bytes of JSON.
-    let entries = relative.holders.len() + relative.state.frozen_parents.len();
+    let entries =
+        relative.holders.len() + relative.used_by.len() + relative.state.frozen_parents.len();
     let bytes = present.bytes + 200 * entries;
     Ok((relative, bytes))
+}
+
+/// Adds the owners who have retired shares. A recall concerns them too.
+fn add_users(query: &Query, relative: &mut Relative, as_of: Height) -> Result<(), StoreError> {
+    let mut retirements = query.retirements(relative.asset.id, as_of)?;
+    retirements.retain(|retirement| !retirement.is_withdrawal);
+    relative.more_used_by = retirements.len() > HOLDERS_DEFAULT;
+    for retirement in retirements.iter().rev().take(HOLDERS_DEFAULT) {
+        let stored = StoredTransaction::read(query, retirement.place, None)?;
+        let Some(output_index) = stored.terms.retire else { continue };
+        // The retired output may have any owner. The inputs have those who had the shares.
+        let mut public_keys: Vec<String> = match stored.register.former_owners() {
+            Some(owners) => owners.iter().map(ToString::to_string).collect(),
+            None => stored.inputs.iter().flat_map(|input| input.owners_before.clone()).collect(),
+        };
+        public_keys.sort_unstable();
+        public_keys.dedup();
+        relative.used_by.push(Holder {
+            output: Reference { transaction_id: stored.id, output_index },
+            public_keys,
+            amount: stored.outputs[output_index as usize].amount.clone(),
+            escrow: None,
+        });
+    }
+    Ok(())
 }
 
 pub(crate) fn to_holder(output: Unspent) -> Holder {

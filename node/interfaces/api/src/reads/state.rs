@@ -50,6 +50,9 @@ enum Answer {
     Ordinary,
     /// It goes by the time of its block.
     Certified,
+    /// In protocol 6, the signed bytes have no recall and no expiry of an ancestor, and only the last transaction of an
+    /// asset can make it withdrawn.
+    CertifiedInProtocol6,
     /// Before protocol 6, the signed bytes have no status.
     CertifiedWithoutStatus,
 }
@@ -74,14 +77,17 @@ struct Ancestor {
     creation: Arc<Outline>,
     frozen_by: Option<TransactionId>,
     is_withdrawn: bool,
+    expires_ms: Option<u64>,
 }
 
 impl StateReader {
     /// The reader for the request that this task answers.
     pub(crate) fn for_request(api: &Api) -> Self {
+        let protocol = api.query.history().rules();
         let answer = match certified::pinned_height() {
             None => Answer::Ordinary,
-            Some(_) if api.query.history().rules().certifies_status() => Answer::Certified,
+            Some(_) if protocol.has_recalls() => Answer::Certified,
+            Some(_) if protocol.certifies_status() => Answer::CertifiedInProtocol6,
             Some(_) => Answer::CertifiedWithoutStatus,
         };
         Self { answer, ..Self::default() }
@@ -203,6 +209,11 @@ impl StateReader {
         self.answer != Answer::CertifiedWithoutStatus
     }
 
+    /// Whether the answer may have what the validators of protocol 6 do not sign.
+    pub(crate) fn is_complete(&self) -> bool {
+        matches!(self.answer, Answer::Ordinary | Answer::Certified)
+    }
+
     fn with_status(
         &self,
         query: &Query,
@@ -238,7 +249,6 @@ impl StateReader {
         let protocol = query.history().rules();
         let mut rules = Arc::<RegisterRules>::default();
         if protocol.has_registers() {
-            self.add_ancestors(query, &asset.parents, as_of, &mut state)?;
             // A voucher has no CREATE on this shard. The registry has recorded its class at its first arrival.
             match (&asset.class, asset.home) {
                 (_, Some(_)) => rules = Arc::new(query.rules_of_asset(asset.id)?),
@@ -252,6 +262,12 @@ impl StateReader {
             // Only the CREATE writes the expiry, so this read needs no height.
             let figures = query.in_registry(|registry, view| registry.figures(view, asset.id))?;
             state.expires_ms = figures.expires_ms;
+        }
+        if protocol.has_registers() {
+            self.add_ancestors(query, &asset.parents, as_of, &mut state)?;
+        }
+        if let Some(freeze) = state.frozen_by.filter(|_| self.is_complete()) {
+            state.recall = query.recall_of(&freeze)?;
         }
         if rules.records {
             if let Some(last) = query.last_series_entry(Series::Revisions(asset.id), as_of)? {
@@ -298,7 +314,14 @@ impl StateReader {
                 query.is_linked()? && !query.rules_of_asset(asset)?.stays_at_home()
             }
         };
-        Ok(Some(match last_withdrawal(query, asset, as_of)? {
+        let mut withdrawal = last_withdrawal(query, asset, as_of)?;
+        if withdrawal.is_none()
+            && self.is_complete()
+            && query.rules_of_asset(asset)?.grants(Power::Withdraw)
+        {
+            withdrawal = query.final_withdrawal(asset, as_of)?;
+        }
+        Ok(Some(match withdrawal {
             Some(withdrawal) => End::Withdrawn(withdrawal),
             None if has_moved => End::MovedAway,
             None => End::Retired,
@@ -319,7 +342,7 @@ impl StateReader {
         Ok(rules)
     }
 
-    /// Adds the frozen and the withdrawn ones among these parents, their parents, and so on.
+    /// Adds the frozen and the withdrawn ones among these parents, their parents, and so on, and an earlier expiry.
     fn add_ancestors(
         &mut self,
         query: &Query,
@@ -338,7 +361,7 @@ impl StateReader {
                 break;
             }
             match self.cached_ancestor(query, id, as_of)? {
-                Some(Ancestor { creation, frozen_by, is_withdrawn }) => {
+                Some(Ancestor { creation, frozen_by, is_withdrawn, expires_ms }) => {
                     // The parents of a voucher stay at its home.
                     state.parents_unchecked |= creation.is_payout && self.has_status();
                     if let Some(freeze) = frozen_by {
@@ -346,6 +369,9 @@ impl StateReader {
                     }
                     if is_withdrawn {
                         state.withdrawn_parents.push(id);
+                    }
+                    if expires_ms.is_some_and(|ms| state.expires_ms.is_none_or(|own| ms < own)) {
+                        (state.expires_ms, state.expires_with) = (expires_ms, Some(id));
                     }
                     unvisited.extend(&creation.parents);
                 }
@@ -383,15 +409,20 @@ impl StateReader {
         // The size counts also if the outline was cached, so that a page ends at the same row on every validator.
         self.ancestor_bytes += creation.size_bytes;
         let frozen_by = freeze_in_force(query, id, creation.class.as_ref(), as_of)?;
-        let is_withdrawn = match &creation.class {
-            Some(class) if self.has_status() => {
-                self.class_rules(query, class)?.grants(Power::Withdraw)
-                    && last_withdrawal(query, id, as_of)?.is_some()
-                    && self.end_of(query, id, as_of)?.is_some()
-            }
-            Some(_) | None => false,
+        let rules = match &creation.class {
+            Some(class) if self.has_status() => self.class_rules(query, class)?,
+            Some(_) | None => Arc::default(),
         };
-        Ok(Some(Ancestor { creation, frozen_by, is_withdrawn }))
+        // Only the last transaction shows the end of a voucher, or of an asset whose other shares have moved away.
+        let is_withdrawn = rules.grants(Power::Withdraw)
+            && (self.is_complete() && query.final_withdrawal(id, as_of)?.is_some()
+                || last_withdrawal(query, id, as_of)?.is_some()
+                    && self.end_of(query, id, as_of)?.is_some());
+        let mut expires_ms = None;
+        if rules.expires_field.is_some() && self.is_complete() {
+            expires_ms = query.in_registry(|registry, view| registry.figures(view, id))?.expires_ms;
+        }
+        Ok(Some(Ancestor { creation, frozen_by, is_withdrawn, expires_ms }))
     }
 }
 

@@ -38,6 +38,7 @@ pub(crate) fn asset(call: &Call<'_>) -> Answer {
         .json("decimals", &decimals)
         .status(state.status(cairn_base::clock::unix_ms()))
         .ids("tainted_by", &tainting(&state))
+        .optional_text("recall", state.recall.map(|lot| lot.to_string()))
         .and(content(call, home, &origin, &state)?)
         .optional_json("revision", state.revision.map(|revision| revision.to_string()))
         .and(shown_custodian(call, custodian)?)

@@ -157,7 +157,10 @@ fn set_frozen(call: &Call<'_>, frozen: bool) -> Plan {
     }
     let reason = body.required("reason")?.to_owned();
     let otherwise = note(call, Subject::Key(signers[0].public()), NO_CHANGE);
-    Ok(vec![Step { change: Change::Freeze { target, frozen, reason, otherwise }, signers }])
+    Ok(vec![Step {
+        change: Change::Freeze { target, frozen, reason, recall: None, otherwise },
+        signers,
+    }])
 }
 
 fn freeze_state(call: &Call<'_>, frozen: bool, sent: Vec<Sent>) -> Answer {

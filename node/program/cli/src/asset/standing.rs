@@ -109,10 +109,13 @@ impl Caveats {
     pub(crate) fn warnings(&self) -> Vec<(&'static str, String)> {
         let frozen_by = &self.standing.frozen_by;
         // Before protocol 6, only its state has the expiry of an attestation.
-        let expires_ms = self.standing.expires_ms.or(self.state.expires_ms);
+        let own_ms = self.state.expires_ms.filter(|_| self.state.expires_with.is_none());
+        let expires_ms = self.standing.expires_ms.or(own_ms);
         let frozen = frozen_by.map(|id| {
             let why = because(self.reason.as_deref());
-            ("FROZEN", format!("by statement {id}, {why}: its owners cannot spend it"))
+            let recall = self.state.recall.map(|lot| format!(" in the recall of asset {lot}"));
+            let recall = recall.unwrap_or_default();
+            ("FROZEN", format!("by statement {id}{recall}, {why}: its owners cannot spend it"))
         });
         let expiry = expires_ms.map(|ms| {
             if ms <= clock::unix_ms() {
@@ -120,6 +123,10 @@ impl Caveats {
             } else {
                 (EXPIRES, format!("at {}: then it gets no other owner", utc(ms)))
             }
+        });
+        let with_parent = self.state.expires_with.zip(self.state.expires_ms).map(|(id, ms)| {
+            let name = if ms <= clock::unix_ms() { "EXPIRED" } else { EXPIRES };
+            (name, format!("with asset {id}, from which it was made, at {}", utc(ms)))
         });
         let parents = self.state.frozen_parents.iter().map(|parent| {
             let id = parent.asset_id;
@@ -138,7 +145,7 @@ impl Caveats {
                 format!("it was made from asset {id}: cairn asset show {id} says why"),
             )
         });
-        let stops = self.ending().into_iter().chain(frozen).chain(expiry);
+        let stops = self.ending().into_iter().chain(frozen).chain(with_parent).chain(expiry);
         stops.chain(parents).chain(withdrawn_parents).chain(unchecked).collect()
     }
 

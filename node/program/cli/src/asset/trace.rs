@@ -1,7 +1,7 @@
 //! `cairn asset trace`: all that was made from an asset, or all that it was made from.
 
 use cairn_base::exit::Failure;
-use cairn_client::api::registers::Relative;
+use cairn_client::api::{Holder, registers::Relative};
 use cairn_tables::json::Json;
 
 use super::cells;
@@ -31,7 +31,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     } else {
         library.all_descendants(&asset)
     };
-    let mut rows = Rows::new(context.output, &["asset", "class", "status", "held by", "data"]);
+    let mut rows =
+        Rows::new(context.output, &["asset", "class", "status", "held by", "used by", "data"]);
     rows.print(relatives.map_err(failure)?.iter().map(row).collect())?;
     Ok(Printed::nothing())
 }
@@ -39,17 +40,24 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 fn row(relative: &Relative) -> Row {
     let text = serde_json::to_vec(relative).expect("all names are texts");
     let json = Json::parse(&text).unwrap_or_default();
-    let held = relative.holders.iter().zip(json["holders"].elements()).map(|(holder, keys)| {
-        let amount = relative.state.decimals.text(&holder.amount);
-        format!("{} ({amount})", cells::keys(&keys["public_keys"]))
-    });
-    let more = (!relative.holders_complete).then(|| "and more".to_owned());
-    let holders = Vec::from_iter(held.chain(more));
+    let owners = |outputs: &[Holder], name: &str, has_more: bool| {
+        let named = outputs.iter().zip(json[name].elements()).map(|(holder, keys)| {
+            let amount = relative.state.decimals.text(&holder.amount);
+            format!("{} ({amount})", cells::keys(&keys["public_keys"]))
+        });
+        let all = Vec::from_iter(named.chain(has_more.then(|| "and more".to_owned())));
+        if all.is_empty() { "-".to_owned() } else { all.join(", ") }
+    };
+    let status = match relative.state.recall {
+        Some(_) => format!("{} (recall)", relative.status),
+        None => relative.status.to_string(),
+    };
     let line = vec![
         relative.asset.id.to_string(),
         cells::class(&json["asset"]),
-        relative.status.to_string(),
-        if holders.is_empty() { "-".to_owned() } else { holders.join(", ") },
+        status,
+        owners(&relative.holders, "holders", !relative.holders_complete),
+        owners(&relative.used_by, "used_by", relative.more_used_by),
         cell(&cells::data(&json["asset"])),
     ];
     Row::line(line, &json)

@@ -28,6 +28,11 @@ pub enum TermsError {
         "{0} is frozen by the recall of another asset, whose end would also end this freeze: unfreeze it, and freeze it again"
     )]
     Recalled(TransactionId),
+    /// In protocol 6, the end of a recall would take a freeze with this reason for one of its own.
+    #[error(
+        "the reason has the text `[recall of `, which marks the freezes of a recall in protocol 6: use other words"
+    )]
+    ReasonOfRecall,
     /// The class of this name has no authority.
     #[error("the class `{0}` has no authority")]
     NoAuthority(String),

@@ -116,9 +116,9 @@ impl Step {
     fn read(&self, client: &Client, classes: &KnownClasses) -> Result<()> {
         match (&self.change, self.own_key()) {
             (Change::Update(update), _) => client.read_for_update(update, &self.public_keys()),
-            (Change::Freeze { target, frozen, reason, .. }, _) => {
+            (Change::Freeze { target, frozen, recall, .. }, _) => {
                 let (class, subject) = client.freeze_subject(target)?;
-                client.next_freeze_number((&class, subject), *frozen, reason).map(drop)
+                client.next_freeze_number((&class, subject), *frozen, *recall).map(drop)
             }
             (Change::Create(creation), _) => classes.read_for(client, creation),
             (_, Some(key)) => Earlier::find(client, &key, Height(0)).map(drop),

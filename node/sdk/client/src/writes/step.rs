@@ -34,6 +34,8 @@ pub enum Change {
         frozen: bool,
         /// The reason, which is published.
         reason: String,
+        /// The lot whose recall it belongs to, by its id at home.
+        recall: Option<crate::TransactionId>,
         /// What uses up the idempotency key if nothing has to change. Without it, the step then has no transaction.
         otherwise: Option<Create>,
     },
@@ -157,8 +159,10 @@ impl Step {
             }
             Change::Class(class, rules) => client.prepare_register(class, rules, &signers)?,
             Change::Act(act) => client.prepare_act(act, &signers)?,
-            Change::Freeze { target, frozen, reason, otherwise } => {
-                match client.prepare_freeze(target, *frozen, reason, &signers)? {
+            Change::Freeze { target, frozen, reason, recall, otherwise } => {
+                let (class, subject) = client.freeze_subject(target)?;
+                let what = (class.as_str(), subject);
+                match client.freeze_statement(what, *frozen, reason, *recall, &signers)? {
                     Some(draft) => draft,
                     None => return otherwise.as_ref().map_or(Ok(None), create),
                 }

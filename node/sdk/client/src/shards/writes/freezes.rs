@@ -82,7 +82,7 @@ impl Shards {
         let due = Vec::from_iter((0..led.len()).filter(is_due));
         let decided = leader.read_each(&due, |leader, at| -> Result<_> {
             let request = &led[*at].request;
-            let (target, frozen, _) = freeze_in(request);
+            let (target, frozen) = freeze_in(request);
             let (class, subject) = leader.freeze_subject(target)?;
             let decided = Decided { at: *at, request, class, subject, frozen };
             Ok((decided.is_frozen_on(leader)? == frozen).then_some(decided))
@@ -194,8 +194,12 @@ impl Shards {
             key => *key,
         };
         let step = &request.steps[0];
-        let reason = freeze_in(request).2;
-        let draft = shard.freeze_statement((class, local), *frozen, reason, &step.public_keys())?;
+        let Change::Freeze { reason, recall, .. } = &step.change else {
+            unreachable!("only freezes are made on every shard")
+        };
+        let recall = recall.filter(|_| *frozen);
+        let draft =
+            shard.freeze_statement((class, local), *frozen, reason, recall, &step.public_keys())?;
         Ok(draft.map(|draft| {
             let copy = Step { change: Change::Prepared(draft), signers: step.signers.clone() };
             WriteRequest { end: request.end.clone(), ..WriteRequest::new(vec![copy], None) }
@@ -212,10 +216,10 @@ impl Decided<'_> {
     }
 }
 
-/// The target, the state and the reason of a freeze or its end.
-fn freeze_in(request: &WriteRequest) -> (&FreezeTarget, bool, &str) {
+/// The target and the state of a freeze or its end.
+fn freeze_in(request: &WriteRequest) -> (&FreezeTarget, bool) {
     match &request.steps[0].change {
-        Change::Freeze { target, frozen, reason, .. } => (target, *frozen, reason),
+        Change::Freeze { target, frozen, .. } => (target, *frozen),
         _ => unreachable!("only freezes are made on every shard"),
     }
 }
