@@ -108,6 +108,11 @@ fn notice(reader: &Reader, notice: &Notice) -> Result<Markup, ApiError> {
         Notice::Arrived(record) => (record, "has arrived"),
         Notice::Expired(record) => (record, "has expired"),
         Notice::Policy(_) => return Ok(html! { "A policy is in force." }),
+        Notice::Replaced(it) => {
+            let [key, successor] =
+                [it.key, it.successor].map(|key| reader.keys(&[key.to_string()]));
+            return Ok(html! { "The key " (key) " is replaced by " (successor) "." });
+        }
         Notice::Class(text) => {
             let class = Class::parse(text).map_err(|why| ApiError::Internal(why.to_string()))?;
             return Ok(

@@ -21,6 +21,7 @@ use crate::{
 pub use der::{from_base64url, to_base64url};
 #[doc(hidden)]
 pub use fulfillment::{Fulfillment, FulfillmentError};
+pub(crate) use fulfillment::{KeySignature, proxy_message};
 
 /// The `cost` of an ed25519 condition. The draft defines costs as a measure of the work to verify. Here they matter
 /// only because a fingerprint includes them.

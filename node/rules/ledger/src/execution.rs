@@ -85,7 +85,13 @@ pub fn committed<'a>(
 pub fn reads_of(transactions: &[Candidate], electorate: &Electorate) -> Reads {
     let mut reads = Reads::default();
     for transaction in transactions.iter().filter_map(Candidate::admitted) {
-        rules::reads(transaction, electorate, &mut reads);
+        // A row in the view is not counted as work. A program without protocol 7 cannot parse such a transaction, and so
+        // reads no row for it.
+        let is_unparsable = transaction.earliest_protocol().includes(Protocol::V7)
+            && rules::refusal_until_upgrade(transaction, electorate).is_some();
+        if !is_unparsable {
+            rules::reads(transaction, electorate, &mut reads);
+        }
     }
     reads.transactions.sort_unstable();
     reads.transactions.dedup();
@@ -271,11 +277,12 @@ fn leading_group(transactions: &[Candidate], protocol: Protocol) -> Option<Vec<&
         // parse a member with later terms of a register, and so sees no whole group. Both must record the same
         // refusals.
         //
-        // A member without terms of a register needs no such test. It has only terms of protocol 3: all other terms of
+        // Any other member needs no such test, unless it has syntax of protocol 7. All other terms of
         // later protocols belong to declarations and motions, which cannot be in a group. And before protocol 3 each
         // member is refused for its own syntax, in a group or not. A new term that a member may have needs a test here.
-        let is_parsable =
-            member.register_terms().is_none() || protocol.includes(member.earliest_protocol());
+        let earliest = member.earliest_protocol();
+        let is_parsable = protocol.includes(earliest)
+            || (member.register_terms().is_none() && !earliest.includes(Protocol::V7));
         is_parsable.then_some(member)
     }))
 }

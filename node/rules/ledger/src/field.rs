@@ -189,7 +189,7 @@ impl<'f> Field<'f> {
     /// Reads a string of base64url, and decodes its bytes.
     pub(crate) fn binary<T>(
         &self,
-        decode: fn(&[u8]) -> Result<T, DecodeError>,
+        decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<T, Refusal> {
         let bytes = self.value.as_str().and_then(crate::link::from_text);
         let bytes = bytes.ok_or_else(|| self.must_be("base64url without padding"))?;

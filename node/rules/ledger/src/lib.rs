@@ -7,7 +7,7 @@
 //!
 //! | for | see |
 //! |---|---|
-//! | ids, keys and signers | [`ids`], [`signature`] |
+//! | ids, keys and signers | [`ids`], [`signature`], [`signers`] |
 //! | a transaction, and who may spend its outputs | [`transaction`], [`condition`], [`terms`], [`idempotency`] |
 //! | why a transaction is refused | [`refusal`], [`limits`], [`protocol`] |
 //! | classes, and what members vote on | [`class`], [`policy`], [`motion`], [`link`] |
@@ -46,7 +46,8 @@
 // 16. `link`: how shares move to another ledger. `motion`: how members close a class, replace its authority
 //     or freeze a link.
 // 17. `register`: records, their editors, the authority of a class, and custodians.
-// 18. `work`: what bounds the time that a block takes.
+// 18. `signers`: how a key is replaced, or gives an allowance.
+// 19. `work`: what bounds the time that a block takes.
 
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
 #![warn(clippy::wildcard_enum_match_arm)]
@@ -67,6 +68,7 @@ pub mod policy;
 pub mod protocol;
 pub mod refusal;
 pub mod signature;
+pub mod signers;
 pub mod terms;
 pub mod transaction;
 

@@ -44,6 +44,9 @@ pub const SCHEMA_STEPS_PER_BYTE: usize = 50;
 /// Maximum steps of one check against a schema, from protocol 5 on. A value of the maximum size has 45 for each byte.
 pub const SCHEMA_STEPS_MAX: usize = 3_000_000;
 
+/// Maximum number of replacements between an address and its present signer. Beyond it no key signs for the address.
+pub const SUCCESSORS_MAX: usize = 10_000;
+
 /// Maximum steps of a batch, and so of a transaction or a group. It exceeds `SCHEMA_STEPS_MAX`, so that a transaction
 /// has room for reading its class beside one check against the schema.
 #[doc(hidden)]

@@ -146,6 +146,10 @@ bugs! {
     AnybodyIsAuthority,
     /// A power that a version adds applies to the assets of earlier versions.
     PowerOverOldAssets,
+    /// A replaced key still signs for itself.
+    ReplacedKeySigns,
+    /// The uses of an allowance exceed its amount.
+    AllowanceOverspent,
     /// Frozen shares can be spent.
     FrozenMoves,
     /// Expired shares change their owner.

@@ -13,6 +13,7 @@
 //! | an asset | the key of its class's version, or that it is an attestation or a declaration |
 //! | an asset of a class | the number of its first shares, if not 1; for an attestation the key of its class's version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
+//! | a replaced key, an allowance, its uses | see [`crate::signers`] |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
 //! | a revision, a claim, a freeze, a handover, an acceptance, an admission | see [`crate::register`] |
 //! | a reversal, a refund | see [`crate::refund`] |
@@ -42,6 +43,10 @@ const ESCROW: u32 = 1 << 31;
 const TEXT: u32 = 3 << 30;
 /// The first index of the entries of links and moves. The position of a variant of `link::Slot` is added to it.
 pub(crate) const SLOTS: u32 = u32::MAX - 31;
+/// The transaction that has replaced a key.
+pub(crate) const REPLACEMENT: u32 = u32::MAX - 5;
+/// The successor of a key.
+pub(crate) const SUCCESSOR: u32 = u32::MAX - 4;
 /// The created shares of an asset, or the class of an attestation.
 const DETAIL: u32 = u32::MAX - 3;
 /// The length of a declaration's text.

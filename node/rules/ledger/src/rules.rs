@@ -8,6 +8,7 @@
 //!
 //! `planted!(..)` is false in the product. Tests switch such a bug on, to prove that they would find it.
 
+mod allowances;
 mod authority;
 mod creation;
 mod custody;
@@ -26,6 +27,7 @@ mod receivers;
 mod records;
 mod refunds;
 mod registers;
+mod signers;
 mod splits;
 mod transfer;
 mod versions;
@@ -114,6 +116,10 @@ pub fn reads(transaction: &Parsed, electorate: &Electorate, reads: &mut Reads) {
     for spent in spent_outputs(transaction) {
         reads.transactions.push(spent.transaction);
         reads.outputs.push(spent);
+    }
+    if electorate.rules().delegates_signing() {
+        signers::add_reads(transaction, reads);
+        transaction.allowance_use().into_iter().for_each(|used| allowances::add_reads(used, reads));
     }
     if let Some(reserved) = transaction.reserved() {
         reads.outputs.extend(reserved.exclusive_keys());
@@ -206,7 +212,7 @@ fn refusal_in_earlier_protocol(bytes: &[u8], electorate: &Electorate) -> Option<
     {
         return Some(refusal);
     }
-    refusal_without_reserved_name(bytes)
+    refusal_without_reserved_name(bytes).or_else(|| refusal_of_terms(bytes, protocol))
 }
 
 /// The time of a check, in milliseconds since 1970.
@@ -265,13 +271,15 @@ impl Checker<'_, '_> {
         self.check_with_members(view, transaction, NO_GROUP)
     }
 
-    /// The checks that another member of its group can satisfy: by releasing a unique value, or as a receiver who signs.
+    /// The checks that another member of its group can satisfy: by paying a price, by releasing a unique value, or as a
+    /// receiver who signs.
     fn check_with_members(
         &mut self,
         view: &View,
         transaction: &Parsed,
         members: &[&Parsed],
     ) -> Result<(), Refusal> {
+        self.check_price(view, transaction, members)?;
         self.check_other_records(view, transaction, members)?;
         self.check_receivers(view, transaction, members)
     }
@@ -331,6 +339,7 @@ impl Checker<'_, '_> {
     }
 
     fn check_operation(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+        self.check_signers(view, transaction)?;
         let electorate = self.electorate;
         // A declaration writes its text to the registry, in up to about a thousand entries.
         if transaction.declaration().is_some() {

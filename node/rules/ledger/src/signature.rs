@@ -203,8 +203,13 @@ fn has_canonical_y(key: &PublicKey) -> bool {
 
 /// A private key as the builders of a member's statements use it. It may be outside this process.
 pub trait Sign {
-    /// The key that verifies its signatures.
+    /// The address for which it signs. Without a [`Self::proxy`] that key verifies its signatures.
     fn public(&self) -> PublicKey;
+
+    /// The key that verifies its signatures, if it [signs for another address](SigningKey::signing_for).
+    fn proxy(&self) -> Option<PublicKey> {
+        None
+    }
 
     /// Signs a message.
     fn sign(&self, message: &[u8]) -> [u8; 64];
@@ -218,6 +223,11 @@ pub trait Sign {
 impl<Key: Borrow<SigningKey>> Sign for Key {
     fn public(&self) -> PublicKey {
         SigningKey::public(self.borrow())
+    }
+
+    fn proxy(&self) -> Option<PublicKey> {
+        let key: &SigningKey = self.borrow();
+        key.address.map(|_| key.signer())
     }
 
     fn sign(&self, message: &[u8]) -> [u8; 64] {
@@ -242,12 +252,19 @@ pub struct SigningKey {
     entropy: Option<[u8; 32]>,
     /// An external signer makes all signatures. `key` is then only a secret that was derived from one of them.
     external: Option<External>,
+    /// The address for which it signs, if that is not its own key.
+    address: Option<PublicKey>,
 }
 
 impl SigningKey {
     /// The key of a 32-byte seed (RFC 8032).
     pub fn from_seed(seed: [u8; 32]) -> Self {
-        Self { key: ed25519_dalek::SigningKey::from_bytes(&seed), entropy: None, external: None }
+        Self {
+            key: ed25519_dalek::SigningKey::from_bytes(&seed),
+            entropy: None,
+            external: None,
+            address: None,
+        }
     }
 
     /// The 32-byte seed, which must be kept secret. For an [external](Self::external) key it is a secret that cannot
@@ -256,8 +273,21 @@ impl SigningKey {
         self.key.to_bytes()
     }
 
-    /// The key that verifies its signatures.
+    /// The address for which it signs. That is its own public key, except after [`Self::signing_for`].
     pub fn public(&self) -> PublicKey {
+        self.address.unwrap_or_else(|| self.signer())
+    }
+
+    /// A copy of the key that signs transactions in the place of `address`: as its successor, or as the spender of an
+    /// allowance. See [`crate::signers`]. Use it wherever the key of that address would do.
+    #[must_use]
+    pub fn signing_for(&self, address: PublicKey) -> Self {
+        let address = Some(address).filter(|address| *address != self.signer());
+        Self { key: self.key.clone(), external: self.external.clone(), address, ..*self }
+    }
+
+    /// The key that verifies its signatures.
+    pub fn signer(&self) -> PublicKey {
         match &self.external {
             Some(external) => external.public,
             None => PublicKey(self.key.verifying_key().to_bytes()),
@@ -268,7 +298,12 @@ impl SigningKey {
     /// signatures, so with other entropy the same content becomes another transaction.
     #[must_use]
     pub fn with_entropy(&self, entropy: [u8; 32]) -> Self {
-        Self { key: self.key.clone(), entropy: Some(entropy), external: self.external.clone() }
+        Self {
+            key: self.key.clone(),
+            entropy: Some(entropy),
+            external: self.external.clone(),
+            ..*self
+        }
     }
 
     /// Signs a message. The same message always gives the same signature, unless the entropy
@@ -293,7 +328,7 @@ impl SigningKey {
         let r = EdwardsPoint::mul_base(&nonce).compress().0;
         let hash = Sha512::new()
             .chain_update(r)
-            .chain_update(self.public().0)
+            .chain_update(self.signer().0)
             .chain_update(message)
             .finalize();
         let k = Scalar::from_bytes_mod_order_wide(&hash.into());

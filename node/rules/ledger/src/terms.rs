@@ -13,6 +13,7 @@ use crate::{
     link::{MoveTerm, Payout},
     refusal::Refusal,
     registry,
+    signers::{Allowance, AllowanceUse, Replacement},
     transaction::{RESERVED, build::BuildError},
 };
 
@@ -63,6 +64,15 @@ pub struct Terms {
     /// The move whose shares a CREATE gives back, instead of creating an asset.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refund: Option<Box<Payout>>,
+    /// The key that replaces the key that a statement is about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub successor: Option<PublicKey>,
+    /// What the key that a statement is about may transfer of the signer's shares.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allow: Option<Box<Allowance>>,
+    /// The allowance by which a spender signs a TRANSFER in place of the owner.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allowance: Option<Box<AllowanceUse>>,
 }
 
 /// The position of a transaction in its group.
@@ -196,6 +206,17 @@ impl Terms {
             Some(asset) => Some(asset),
             None => Some(self.payout()?.record.asset_on(self.chain?)),
         }
+    }
+
+    /// The replacement of a key that a statement makes.
+    pub fn replacement(&self) -> Option<Replacement> {
+        let Some(Subject::Key(key)) = self.about else { return None };
+        Some(Replacement::new(key, self.successor?))
+    }
+
+    /// Whether it has a term of [`crate::signers`].
+    pub(crate) fn delegates_signing(&self) -> bool {
+        self.successor.is_some() || self.allow.is_some() || self.allowance.is_some()
     }
 
     /// Whether the output is something to own. That of an attestation or a declaration is not.

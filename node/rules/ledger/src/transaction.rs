@@ -135,8 +135,18 @@ pub struct Parsed {
 struct InputSignature {
     /// The index of the signed input.
     input: usize,
+    /// The address for which it stands.
     key: PublicKey,
+    /// The key that has made it, if that is another one.
+    proxy: Option<PublicKey>,
     signature: [u8; 64],
+}
+
+impl InputSignature {
+    /// The key that verifies it.
+    fn signer(&self) -> PublicKey {
+        self.proxy.unwrap_or(self.key)
+    }
 }
 
 impl Parsed {
@@ -196,7 +206,7 @@ impl Parsed {
     pub fn retired(&self) -> Option<OutputReference> {
         Some(OutputReference { transaction: self.id, index: self.terms()?.retire? })
     }
-    /// The keys that signed an input.
+    /// The addresses that signed an input, themselves or [by another key](crate::signers).
     pub fn signers(&self, input: usize) -> impl Iterator<Item = &PublicKey> {
         self.signatures_of(input).map(|(key, _)| key)
     }
@@ -252,6 +262,7 @@ impl Parsed {
     /// parser can tell.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
+            _ if self.has_proxy() => Protocol::V7,
             Some(reserved) if self.needs_protocol_6 => {
                 reserved.earliest_protocol().max(Protocol::V6)
             }

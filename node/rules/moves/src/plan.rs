@@ -72,8 +72,11 @@ impl Author<'_> {
         let mut planner =
             Planner { author: self, link, state, policy, tallies, vouchers, versions, plan };
         let needed = planner.needed(evidence, attempt.now_ms);
-        let (mut moves, texts): (Vec<_>, _) =
+        let (mut moves, others): (Vec<_>, Vec<_>) =
             needed.into_iter().partition(|(_, it)| it.notice.record().is_some());
+        let (replacements, texts): (Vec<_>, _) =
+            others.into_iter().partition(|(_, it)| matches!(it.notice, Notice::Replaced(_)));
+        planner.replace(&replacements);
         planner.import(texts);
         if attempt.is_retry {
             let drawn =
@@ -85,9 +88,7 @@ impl Author<'_> {
         let is_apart = |(_, it): &Item<'_>| attempt.is_retry && settles(it);
         for items in moves.chunk_by(|a, b| std::ptr::eq(a.0, b.0) && is_apart(a) == is_apart(b)) {
             let most = if is_apart(&items[0]) { RETRIED_SETTLEMENTS_MAX } else { NOTICES_MAX };
-            let empty = Evidence { block: items[0].0.clone(), notices: Vec::new() };
-            let room = BINARY_BYTES_MAX - empty.encode().len();
-            parts(items, (most, room), |(_, it)| it.size() + TALLY_BYTES)
+            parts(items, (most, room_beside(items[0].0)), |(_, it)| it.size() + TALLY_BYTES)
                 .for_each(|it| planner.carry(it));
         }
         planner.plan
@@ -121,6 +122,11 @@ impl Author<'_> {
 
 /// A notice with its block.
 type Item<'e> = (&'e Certified, &'e ProvenNotice);
+
+/// The bytes that a delivery has for the notices of a block.
+fn room_beside(block: &Certified) -> usize {
+    BINARY_BYTES_MAX - Evidence { block: block.clone(), notices: Vec::new() }.encode().len()
+}
 
 fn settles(proven: &ProvenNotice) -> bool {
     matches!(proven.notice, Notice::Arrived(_))
@@ -178,6 +184,7 @@ impl Planner<'_> {
         match notice {
             Notice::Locked(it) => self.state.move_state(it).arrival.is_some(),
             Notice::Arrived(it) | Notice::Expired(it) => !self.state.move_state(it).is_open(),
+            Notice::Replaced(it) => self.state.is_replaced(&it.key),
             Notice::Class(_) | Notice::Policy(_) => {
                 self.versions_of(notice).is_none_or(|(own, current)| own <= *current)
             }
@@ -193,12 +200,24 @@ impl Planner<'_> {
             Notice::Policy(text) => {
                 Some((Policy::parse(text).ok()?.number, &mut self.policy.number))
             }
-            Notice::Locked(_) | Notice::Arrived(_) | Notice::Expired(_) => None,
+            Notice::Locked(_) | Notice::Arrived(_) | Notice::Expired(_) | Notice::Replaced(_) => {
+                None
+            }
         }
     }
 
     fn class_version(&mut self, name: &str) -> &mut u32 {
         self.versions.entry(name.to_owned()).or_insert_with(|| self.state.class_version(name))
+    }
+
+    /// Replacements come before the moves, so that an old key cannot spend the shares that arrive.
+    fn replace(&mut self, replacements: &[Item<'_>]) {
+        for items in replacements.chunk_by(|a, b| std::ptr::eq(a.0, b.0)) {
+            let block = items[0].0;
+            for part in parts(items, (NOTICES_MAX, room_beside(block)), |(_, it)| it.size()) {
+                self.deliver(block, part.iter().map(|(_, it)| (*it).clone()).collect(), Vec::new());
+            }
+        }
     }
 
     /// Each class has a delivery of its own, so that a refused one holds up no other.

@@ -1,7 +1,7 @@
 //! What a carrier reads of the ledger to which it writes.
 
 use cairn_ledger::{
-    ids::{ChainId, TransactionId},
+    ids::{ChainId, PublicKey, TransactionId},
     link::{Move, MoveState, Tallies},
     policy::Policy,
     registry::{Registry, class_key},
@@ -22,6 +22,10 @@ pub trait State {
     fn class_version(&mut self, name: &str) -> u32;
     /// Whether the ledger has declared a class of this name before it became a later shard.
     fn has_own_class(&mut self, _name: &str) -> bool {
+        false
+    }
+    /// Whether this key has a successor.
+    fn is_replaced(&mut self, _key: &PublicKey) -> bool {
         false
     }
     /// The policy in force.
@@ -48,6 +52,9 @@ impl State for Registry<'_> {
         let view = View::default();
         let first = class_key(name, 1);
         !self.is_shared_class(&view, first) && self.get(&view, first).is_some()
+    }
+    fn is_replaced(&mut self, key: &PublicKey) -> bool {
+        self.successor(&View::default(), key).is_some()
     }
     fn policy(&mut self) -> Policy {
         Policy::clone(&Registry::policy(self, &View::default()))

@@ -200,6 +200,18 @@ codes! {
 
     /// Codes of refused transactions, in alphabetical order. `cairn_ledger::refusal` decides which applies.
     OF_REFUSALS {
+        AllowanceEnded = "ALLOWANCE_ENDED", 409,
+            "The allowance is revoked, its time has passed, or its owner's key was replaced",
+            "Ask the owner for a new allowance";
+        AllowanceLimit = "ALLOWANCE_LIMIT", 409,
+            "The uses of an allowance would exceed its amount",
+            "Transfer at most the rest of the allowance";
+        AllowancePrice = "ALLOWANCE_PRICE", 400,
+            "The group does not pay the price of an allowance to its owner, or pays two uses with one output",
+            "Pay the owner in another member of the group, with one output for each use";
+        AllowanceUnknown = "ALLOWANCE_UNKNOWN", 400,
+            "This chain has no such allowance for this owner, spender and asset, or an input is in escrow or has other owners",
+            "Name an allowance that covers these shares";
         AmountFormat = "AMOUNT_FORMAT", 400,
             "An amount is not a string of decimal digits without leading zeros",
             "Write the amount as `\"250\"`";
@@ -386,6 +398,15 @@ codes! {
         KeyName = "KEY_NAME", 400,
             "A name in data or metadata begins with `$cairn`. Before protocol 6: it begins with `$`, or contains `.` or a null character",
             "Rename the member, or upgrade the protocol";
+        KeyNotSuccessor = "KEY_NOT_SUCCESSOR", 409,
+            "A key has signed in the place of an address, and is not its last successor",
+            "Sign with the present signer of the address, or wait until this shard has the replacement";
+        KeyOfValidator = "KEY_OF_VALIDATOR", 400,
+            "A key of a validator cannot be replaced, and no successor signs for a member key",
+            "Change a member key by an election, and a consensus key by a registration";
+        KeyReplaced = "KEY_REPLACED", 409,
+            "A key that has signed is replaced, and signs nothing more",
+            "Sign with its last successor, for the same address";
         KeyWeak = "KEY_WEAK", 400,
             "A public key is of small order: anyone can forge its signatures",
             "Generate another key";

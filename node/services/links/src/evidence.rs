@@ -23,7 +23,7 @@ const WEIGHT_MAX: usize = 8192;
 pub(crate) fn weight(notices: &[ProvenNotice]) -> usize {
     let text = |notice: &Notice| match notice {
         Notice::Class(text) | Notice::Policy(text) => text.len(),
-        Notice::Locked(_) | Notice::Arrived(_) | Notice::Expired(_) => 0,
+        Notice::Locked(_) | Notice::Arrived(_) | Notice::Expired(_) | Notice::Replaced(_) => 0,
     };
     notices.iter().map(|it| 1 + text(&it.notice) / 1024).sum()
 }

@@ -19,6 +19,7 @@ use cairn_ledger::{
     link::{Link, Move, Notice, from_text, to_text},
     policy::Policy,
     registry::{class_key, policy_key},
+    signers::replacement_key,
     validator_set::ValidatorSet,
 };
 use cairn_store::{StoreError, StoreReader, replace};
@@ -34,7 +35,7 @@ pub(crate) const ANNOUNCEMENTS_KEPT: usize = 32_768;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Topic {
     Move(Hash),
-    /// The key of a version of a class, or of a policy.
+    /// The key of a version of a class, of a policy, or of a replacement.
     Text(OutputReference),
 }
 
@@ -45,6 +46,7 @@ impl Topic {
             Notice::Class(text) => {
                 Self::Text(Class::parse(text).map(|it| class_key(&it.name, it.version)).ok()?)
             }
+            Notice::Replaced(it) => Self::Text(replacement_key(&it.key)),
             Notice::Policy(text) => Self::Text(policy_key(Policy::parse(text).ok()?.number)),
         })
     }
@@ -143,7 +145,7 @@ impl Index {
             Notice::Class(text) => {
                 Class::parse(text).into_iter().for_each(|it| self.add_class(it.name, it.version));
             }
-            Notice::Arrived(_) | Notice::Expired(_) | Notice::Policy(_) => {}
+            Notice::Arrived(_) | Notice::Expired(_) | Notice::Policy(_) | Notice::Replaced(_) => {}
         }
     }
 

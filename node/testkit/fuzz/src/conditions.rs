@@ -66,7 +66,9 @@ fn check_text(text: &str) {
     let hash = to_base64url(&fingerprint.sha256);
     let cost = fingerprint.cost;
     let query = match fulfillment {
-        Fulfillment::Ed25519 { .. } => format!("fpt=ed25519-sha-256&cost={cost}"),
+        Fulfillment::Ed25519 { .. } | Fulfillment::Proxy { .. } => {
+            format!("fpt=ed25519-sha-256&cost={cost}")
+        }
         Fulfillment::Threshold { .. } => {
             format!("fpt=threshold-sha-256&cost={cost}&subtypes=ed25519-sha-256")
         }

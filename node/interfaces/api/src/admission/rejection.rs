@@ -43,6 +43,9 @@ const RULES_THAT_READ_ENTRIES: &[Rule] = &[
     Rule::NumberTaken,
     Rule::RecordEditor,
     Rule::ClassReceiver,
+    // Replacements and allowances
+    Rule::KeyNotSuccessor,
+    Rule::AllowanceUnknown,
     Rule::RefundPayment,
     Rule::RefundStale,
 ];

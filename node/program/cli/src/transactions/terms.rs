@@ -38,6 +38,9 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         files,
         arrival,
         refund,
+        successor,
+        allow,
+        allowance,
         lock: _,
         retire: _,
         escrow: _,
@@ -71,6 +74,16 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         ),
         ("refund", refund.map(|it| format!("of move {}", it.record.id()))),
         ("statement", about),
+        ("replaces", successor.map(|it| format!("that key by {}, for good", names::shown(&it)))),
+        (
+            "allows",
+            allow.map(|it| {
+                let price = it.price.map(|it| format!(", for {} of asset {}", it.amount, it.asset));
+                let limits = format!("{} of asset {} until {}", it.amount, it.asset, utc(it.until));
+                format!("that key to transfer {limits}{}", price.unwrap_or_default())
+            }),
+        ),
+        ("allowance", allowance.map(|it| format!("{}, use {}", it.id, it.number))),
         ("declares", declared.map(str::to_owned)),
         ("motion", motion(transaction)),
     ];

@@ -8,7 +8,8 @@ use crate::{
     ids::PublicKey,
     json::Strictness,
     limits::{CONDITION_DEPTH_MAX, CONDITION_KEYS_MAX},
-    signature::{Sign, SigningKey},
+    protocol::Protocol,
+    signature::{Claim, Sign, SigningKey, holds},
 };
 
 /// The signatures for a condition. They are decoded, not verified.
@@ -21,6 +22,16 @@ pub enum Fulfillment {
         /// The signature.
         signature: [u8; 64],
     },
+    /// A signature in the place of a key, by another key. It fulfils the condition of `key`, and the rules check that
+    /// `proxy` may sign for it: see [`crate::signers`].
+    Proxy {
+        /// The address.
+        key: PublicKey,
+        /// The key that is said to have signed.
+        proxy: PublicKey,
+        /// The signature of the message, followed by the bytes of `key`.
+        signature: [u8; 64],
+    },
     /// Fulfillments of as many subconditions as the threshold requires.
     Threshold {
         /// The fulfilled subconditions.
@@ -28,6 +39,46 @@ pub enum Fulfillment {
         /// The fingerprints of the other subconditions.
         conditions: Vec<Fingerprint>,
     },
+}
+
+/// What a key signs in the place of `address`. So its signature for one address counts for no other, nor for itself.
+pub(crate) fn proxy_message(message: &[u8], address: &PublicKey) -> Vec<u8> {
+    [message, &address.0].concat()
+}
+
+/// The signature that stands for one key of a condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct KeySignature {
+    /// The key that has made it, if that is another one.
+    pub(crate) proxy: Option<PublicKey>,
+    pub(crate) signature: [u8; 64],
+}
+
+impl KeySignature {
+    /// The signature of `message` for the address of `key`. `sign` signs some bytes with that key.
+    pub(crate) fn by<E>(
+        key: &(impl Sign + ?Sized),
+        message: &[u8],
+        sign: impl FnOnce(&[u8]) -> Result<[u8; 64], E>,
+    ) -> Result<Self, E> {
+        let proxy = key.proxy();
+        let signature = match proxy {
+            Some(_) => sign(&proxy_message(message, &key.public()))?,
+            None => sign(message)?,
+        };
+        Ok(Self { proxy, signature })
+    }
+
+    /// Whether it is a signature of `message` for `address`.
+    pub(crate) fn holds(self, address: &PublicKey, message: &[u8]) -> bool {
+        let Self { proxy, signature } = self;
+        match proxy {
+            Some(key) => {
+                holds(&Claim { key, message: &proxy_message(message, address), signature })
+            }
+            None => holds(&Claim { key: *address, message, signature }),
+        }
+    }
 }
 
 /// Why a text is not a fulfillment.
@@ -49,12 +100,21 @@ impl Fulfillment {
     /// zero and sets are sorted. Otherwise anyone who relays a transaction could respell the
     /// fulfillment and thereby change the transaction's id.
     pub fn parse(text: &str, strictness: Strictness) -> Result<Self, FulfillmentError> {
+        Self::parse_by(text, strictness, Protocol::NEWEST)
+    }
+
+    /// Like [`Self::parse`], with only the forms that a protocol has.
+    pub(crate) fn parse_by(
+        text: &str,
+        strictness: Strictness,
+        rules: Protocol,
+    ) -> Result<Self, FulfillmentError> {
         let strict = strictness == Strictness::Strict;
         let bytes =
             der::from_base64url(text.as_bytes(), strict).ok_or(FulfillmentError::Malformed)?;
         let mut rest = bytes.as_slice();
         let mut remaining = CONDITION_KEYS_MAX;
-        let fulfillment = read(&mut rest, 0, &mut remaining, strict)?;
+        let fulfillment = read(&mut rest, 0, &mut remaining, strict, rules)?;
         if rest.is_empty() { Ok(fulfillment) } else { Err(FulfillmentError::Malformed) }
     }
 
@@ -66,9 +126,12 @@ impl Fulfillment {
     fn encode(&self) -> Vec<u8> {
         let mut contents = Vec::new();
         let tag = match self {
-            Self::Ed25519 { key, signature } => {
+            Self::Ed25519 { key, signature } | Self::Proxy { key, signature, .. } => {
                 der::write(&mut contents, der::PRIMITIVE_0, &key.0);
                 der::write(&mut contents, der::PRIMITIVE_1, signature);
+                if let Self::Proxy { proxy, .. } = self {
+                    der::write(&mut contents, der::PRIMITIVE_2, &proxy.0);
+                }
                 der::ED25519
             }
             Self::Threshold { fulfillments, conditions } => {
@@ -91,7 +154,7 @@ impl Fulfillment {
     /// The fingerprint of the condition that this fulfils.
     pub fn fingerprint(&self) -> Fingerprint {
         match self {
-            Self::Ed25519 { key, .. } => Fingerprint::of_key(key),
+            Self::Ed25519 { key, .. } | Self::Proxy { key, .. } => Fingerprint::of_key(key),
             Self::Threshold { fulfillments, conditions } => {
                 let threshold =
                     u32::try_from(fulfillments.len()).expect("limits bound the number of keys");
@@ -104,8 +167,12 @@ impl Fulfillment {
         }
     }
 
-    /// The keys that are said to have signed, with their signatures.
+    /// The addresses for which it has signatures, with these signatures.
     pub fn signatures(&self) -> Vec<(PublicKey, [u8; 64])> {
+        self.key_signatures().into_iter().map(|(key, signed)| (key, signed.signature)).collect()
+    }
+
+    pub(crate) fn key_signatures(&self) -> Vec<(PublicKey, KeySignature)> {
         let mut signatures = Vec::new();
         self.visit(&mut |key, signature| signatures.push((key, signature)), &mut |_| ());
         signatures
@@ -120,11 +187,16 @@ impl Fulfillment {
 
     fn visit(
         &self,
-        signed: &mut impl FnMut(PublicKey, [u8; 64]),
+        signed: &mut impl FnMut(PublicKey, KeySignature),
         unsigned: &mut impl FnMut(Fingerprint),
     ) {
         match self {
-            Self::Ed25519 { key, signature } => signed(*key, *signature),
+            &Self::Ed25519 { key, signature } => {
+                signed(key, KeySignature { proxy: None, signature })
+            }
+            &Self::Proxy { key, proxy, signature } => {
+                signed(key, KeySignature { proxy: Some(proxy), signature })
+            }
             Self::Threshold { fulfillments, conditions } => {
                 for fulfillment in fulfillments {
                     fulfillment.visit(signed, unsigned);
@@ -146,9 +218,9 @@ impl Fulfillment {
         message: &[u8],
         keys: &[&(impl Sign + ?Sized)],
     ) -> Option<Self> {
-        Self::with(condition, &mut |key| {
+        Self::assemble(condition, &mut |key| {
             let signer = keys.iter().find(|signer| signer.public() == *key)?;
-            Some(signer.sign(message))
+            KeySignature::by(*signer, message, |bytes| Ok::<_, ()>(signer.sign(bytes))).ok()
         })
     }
 
@@ -158,16 +230,30 @@ impl Fulfillment {
         condition: &Condition,
         signature_of: &mut dyn FnMut(&PublicKey) -> Option<[u8; 64]>,
     ) -> Option<Self> {
+        Self::assemble(condition, &mut |key| {
+            Some(KeySignature { proxy: None, signature: signature_of(key)? })
+        })
+    }
+
+    /// Like [`Self::with`], for signatures that other keys may have made.
+    pub(crate) fn assemble(
+        condition: &Condition,
+        signature_of: &mut dyn FnMut(&PublicKey) -> Option<KeySignature>,
+    ) -> Option<Self> {
         match condition {
-            Condition::Ed25519(key) => {
-                Some(Self::Ed25519 { key: *key, signature: signature_of(key)? })
+            &Condition::Ed25519(key) => {
+                let KeySignature { proxy, signature } = signature_of(&key)?;
+                Some(match proxy {
+                    Some(proxy) => Self::Proxy { key, proxy, signature },
+                    None => Self::Ed25519 { key, signature },
+                })
             }
             Condition::Threshold { threshold, subconditions } => {
                 let needed = *threshold as usize;
                 let mut fulfillments = Vec::new();
                 let mut conditions = Vec::new();
                 for sub in subconditions {
-                    match Self::with(sub, signature_of) {
+                    match Self::assemble(sub, signature_of) {
                         Some(fulfilled) if fulfillments.len() < needed => {
                             fulfillments.push(fulfilled)
                         }
@@ -188,13 +274,14 @@ fn read(
     depth: usize,
     remaining: &mut usize,
     strict: bool,
+    rules: Protocol,
 ) -> Result<Fulfillment, FulfillmentError> {
     let der::Element { tag, mut contents, .. } =
         der::read(input).ok_or(FulfillmentError::Malformed)?;
     let fulfillment = match tag {
         der::ED25519 => {
             *remaining = remaining.checked_sub(1).ok_or(FulfillmentError::Keys)?;
-            read_ed25519(&mut contents).ok_or(FulfillmentError::Malformed)?
+            read_ed25519(&mut contents, rules).ok_or(FulfillmentError::Malformed)?
         }
         der::THRESHOLD if depth == CONDITION_DEPTH_MAX => return Err(FulfillmentError::Depth),
         der::THRESHOLD => {
@@ -208,7 +295,7 @@ fn read(
             }
             let mut fulfillments = Vec::new();
             while !fulfilled.is_empty() {
-                fulfillments.push(read(&mut fulfilled, depth + 1, remaining, strict)?);
+                fulfillments.push(read(&mut fulfilled, depth + 1, remaining, strict, rules)?);
             }
             let mut conditions = Vec::new();
             while !unfulfilled.is_empty() {
@@ -223,10 +310,18 @@ fn read(
     if contents.is_empty() { Ok(fulfillment) } else { Err(FulfillmentError::Malformed) }
 }
 
-fn read_ed25519(contents: &mut &[u8]) -> Option<Fulfillment> {
+fn read_ed25519(contents: &mut &[u8], rules: Protocol) -> Option<Fulfillment> {
     let key = der::read_contents(contents, der::PRIMITIVE_0)?.try_into().ok()?;
     let signature = der::read_contents(contents, der::PRIMITIVE_1)?.try_into().ok()?;
-    Some(Fulfillment::Ed25519 { key: PublicKey(key), signature })
+    if contents.is_empty() || !rules.delegates_signing() {
+        return Some(Fulfillment::Ed25519 { key: PublicKey(key), signature });
+    }
+    let proxy = der::read_contents(contents, der::PRIMITIVE_2)?.try_into().ok()?;
+    (proxy != key).then_some(Fulfillment::Proxy {
+        key: PublicKey(key),
+        proxy: PublicKey(proxy),
+        signature,
+    })
 }
 
 fn read_condition(input: &mut &[u8]) -> Option<Fingerprint> {

@@ -5,7 +5,7 @@ use crate::{
     field::Field, ids::ChainId, limits::NOTICES_MAX, protocol::Protocol, refusal::Refusal,
 };
 
-/// A delivery settles the moves that have arrived, puts classes and policies in force, and records locks and expiries
+/// A delivery settles the moves that have arrived, puts classes, policies and replacements in force, and records locks and expiries
 /// for the arrivals and refunds that name it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
@@ -61,7 +61,7 @@ impl Delivery {
         let proof = data.required("proof")?;
         let settles = data.required("settles")?;
         let link = data.required("link")?.integer(1..=u32::MAX)?;
-        let evidence = proof.binary(Evidence::decode)?;
+        let evidence = proof.binary(|bytes| Evidence::decode_by(bytes, rules))?;
         Notice::check_protocol(evidence.notices.iter().map(|proven| &proven.notice), rules, proof)?;
         let tallies = settles.elements(NOTICES_MAX)?.map(Tally::read).collect::<Result<_, _>>()?;
         let delivery = Self { link, evidence, settles: tallies };

@@ -138,6 +138,7 @@ impl Delivery {
                     entries.push((proven_key(id, record.id()), link_number));
                 }
                 Notice::Arrived(record) => entries.push((Slot::Settlement.key(record.id().0), id)),
+                Notice::Replaced(replacement) => entries.extend(replacement.entries(id)),
                 Notice::Class(text) | Notice::Policy(text) => {
                     let VersionKeys { key, .. } =
                         notice.version_keys().expect("decoding has checked the text");

@@ -11,6 +11,7 @@ use crate::{
     ids::Hash,
     limits::VALIDATORS_MAX,
     merkle::{self, Tree},
+    protocol::Protocol,
     recovery::is_recovery,
     transaction::{Admitted, Parsed},
     validator_set::ValidatorSet,
@@ -99,12 +100,17 @@ impl Evidence {
     /// Reads the binary form, and checks that the header covers each notice. [`Certified::holds`] and
     /// [`super::Link::accepts`] check the header.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        Self::decode_by(bytes, Protocol::NEWEST)
+    }
+
+    /// Like [`Self::decode`], with only the kinds of notices that a protocol has.
+    pub(super) fn decode_by(bytes: &[u8], rules: Protocol) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("proof", bytes);
         let block = Certified::decode_from(&mut reader, None)?;
         let mut notices = Vec::new();
         while !reader.is_done() {
             let previous_path = notices.last().map_or(&[][..], |last: &ProvenNotice| &last.path);
-            let proven = ProvenNotice::decode_from(&mut reader, previous_path)?;
+            let proven = ProvenNotice::decode_from(&mut reader, previous_path, rules)?;
             if !proven.is_in(&block.header) && !planted!(PathIgnored) {
                 return Err(DecodeError { what: "Merkle path", at: reader.at() });
             }
@@ -218,8 +224,12 @@ impl ProvenNotice {
         }
     }
 
-    fn decode_from(reader: &mut Reader<'_>, previous_path: &[Hash]) -> Result<Self, DecodeError> {
-        let notice = Notice::decode_from(reader)?;
+    fn decode_from(
+        reader: &mut Reader<'_>,
+        previous_path: &[Hash],
+        rules: Protocol,
+    ) -> Result<Self, DecodeError> {
+        let notice = Notice::decode_from(reader, rules)?;
         let [notice_index, notice_count] = reader.array::<2>()?;
         let transaction_index = reader.u32()?;
         let [notice_path_length, own_length, shared_length] = reader.array::<3>()?.map(usize::from);

@@ -7,13 +7,14 @@ use crate::{
     class::{self, Class},
     encoding::{DecodeError, Reader, Writer},
     field::Field,
-    ids::{ChainId, Hash, OutputReference},
+    ids::{ChainId, Hash, OutputReference, PublicKey},
     limits::{CLASS_BYTES_MAX, DECLARATION_BYTES_MAX, NOTICES_MAX},
     merkle,
     policy::Policy,
     protocol::Protocol,
     refusal::Refusal,
     registry::{class_key, policy_key},
+    signers::Replacement,
 };
 
 /// A fact that a committed transaction states.
@@ -29,6 +30,8 @@ pub enum Notice {
     Class(Vec<u8>),
     /// The ledger has elected the policy with this text.
     Policy(Vec<u8>),
+    /// The ledger has replaced this key.
+    Replaced(Replacement),
 }
 
 /// The keys in the registry of a version of a class or a policy.
@@ -49,7 +52,7 @@ impl Notice {
     pub fn record(&self) -> Option<&Move> {
         match self {
             Self::Locked(record) | Self::Arrived(record) | Self::Expired(record) => Some(record),
-            Self::Class(_) | Self::Policy(_) => None,
+            Self::Class(_) | Self::Policy(_) | Self::Replaced(_) => None,
         }
     }
 
@@ -58,17 +61,17 @@ impl Notice {
         match self {
             Self::Locked(record) => Some(record.to),
             Self::Arrived(record) | Self::Expired(record) => Some(record.from),
-            Self::Class(_) | Self::Policy(_) => None,
+            Self::Class(_) | Self::Policy(_) | Self::Replaced(_) => None,
         }
     }
 
-    /// The only chain that can state it. `None` for a class or a policy, whose text names no chain: the rules take
-    /// those only over a link that has `classes`.
+    /// The only chain that can state it. `None` for a class, a policy or a replacement, which name no chain: the rules
+    /// take those only over a link that has `classes`.
     pub fn author(&self) -> Option<ChainId> {
         match self {
             Self::Locked(record) => Some(record.from),
             Self::Arrived(record) | Self::Expired(record) => Some(record.to),
-            Self::Class(_) | Self::Policy(_) => None,
+            Self::Class(_) | Self::Policy(_) | Self::Replaced(_) => None,
         }
     }
 
@@ -81,27 +84,35 @@ impl Notice {
             Self::Expired(record) => record.encode_to(writer.u8(3)),
             Self::Class(text) => _ = writer.u8(4).bytes(text),
             Self::Policy(text) => _ = writer.u8(5).bytes(text),
+            Self::Replaced(it) => _ = writer.u8(6).raw(&it.key.0).raw(&it.successor.0),
         }
         writer.finish()
     }
 
-    pub(crate) fn decode_all(bytes: &[u8]) -> Result<Vec<Self>, DecodeError> {
+    pub(crate) fn decode_all(bytes: &[u8], rules: Protocol) -> Result<Vec<Self>, DecodeError> {
         let mut reader = Reader::new("notices", bytes);
-        let mut notices = vec![Self::decode_from(&mut reader)?];
+        let mut notices = vec![Self::decode_from(&mut reader, rules)?];
         while !reader.is_done() && notices.len() < NOTICES_MAX {
-            notices.push(Self::decode_from(&mut reader)?);
+            notices.push(Self::decode_from(&mut reader, rules)?);
         }
         reader.finish()?;
         Ok(notices)
     }
 
-    pub(super) fn decode_from(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    pub(super) fn decode_from(
+        reader: &mut Reader<'_>,
+        rules: Protocol,
+    ) -> Result<Self, DecodeError> {
         let notice = match reader.u8()? {
             1 => return Move::decode_from(reader).map(Self::Locked),
             2 => return Move::decode_from(reader).map(Self::Arrived),
             3 => return Move::decode_from(reader).map(Self::Expired),
             4 => Self::Class(reader.bytes(CLASS_BYTES_MAX)?.to_vec()),
             5 => Self::Policy(reader.bytes(DECLARATION_BYTES_MAX)?.to_vec()),
+            6 if rules.delegates_signing() => {
+                let key = PublicKey(reader.array()?);
+                return Ok(Self::Replaced(Replacement::new(key, PublicKey(reader.array()?))));
+            }
             _ => return Err(reader.malformed()),
         };
         // Only a valid class or policy has keys.
@@ -142,7 +153,7 @@ impl Notice {
             Self::Policy(text) => {
                 Some(VersionKeys::new(Policy::parse(text).ok()?.number, policy_key))
             }
-            Self::Locked(_) | Self::Arrived(_) | Self::Expired(_) => None,
+            Self::Locked(_) | Self::Arrived(_) | Self::Expired(_) | Self::Replaced(_) => None,
         }
     }
 

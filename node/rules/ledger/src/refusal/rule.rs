@@ -134,7 +134,7 @@ pub enum Rule {
     ClassConserved = 110,
     /// Neither the custodian nor the owners have signed a handover.
     CustodySigner = 111,
-    /// A freeze, a handover, an acceptance or a claim does not have the next number.
+    /// A freeze, a handover, an acceptance, a claim or the use of an allowance does not have the next number.
     NumberTaken = 112,
     /// No editor has signed for a record that has editors, or the record has none.
     RecordEditor = 113,
@@ -142,6 +142,20 @@ pub enum Rule {
     ReversalDone = 114,
     /// A receiver has not signed, or is not admitted.
     ClassReceiver = 115,
+    /// A key that has signed is replaced, and signs nothing more.
+    KeyReplaced = 130,
+    /// A key has signed in the place of an address, and is not its last successor.
+    KeyNotSuccessor = 131,
+    /// A key of a validator cannot be replaced, and no successor signs for a member key.
+    KeyOfValidator = 132,
+    /// This chain has no such allowance for this owner, spender and asset, or an input is in escrow or has other owners.
+    AllowanceUnknown = 133,
+    /// The allowance is revoked, its time has passed, or its owner's key was replaced.
+    AllowanceEnded = 134,
+    /// The uses of an allowance would exceed its amount.
+    AllowanceLimit = 135,
+    /// The group does not pay the price of an allowance to its owner, or pays two uses with one output.
+    AllowancePrice = 136,
     /// The refunds of a payment would be more than the payment.
     RefundTooLarge = 140,
     /// A refund names no payment that its payer has received from its receiver.

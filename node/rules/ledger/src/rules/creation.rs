@@ -42,6 +42,9 @@ impl Checker<'_, '_> {
             return self.check_declaration(view, transaction, declaration);
         }
         if let Some(terms) = transaction.terms() {
+            if let Some(replacement) = terms.replacement() {
+                return self.check_replacement(view, replacement);
+            }
             if let Some(arrival) = &terms.arrival {
                 return self.check_arrival(view, transaction, arrival);
             }

@@ -12,6 +12,7 @@ use crate::{
     link::{Direction, Link, LinkState, Move, Notice, Payout, Slot, decode_total, proven_key},
     refusal::{Refusal, Rule},
     registry,
+    signers::successor_key,
     transaction::{Declaration, Parsed},
 };
 
@@ -52,6 +53,7 @@ pub(super) fn add_reads(transaction: &Parsed, Reads { outputs, .. }: &mut Reads)
             Notice::Arrived(record) | Notice::Expired(record) => {
                 outputs.push(Slot::Arrival.key(record.id().0));
             }
+            Notice::Replaced(replacement) => outputs.push(successor_key(&replacement.key)),
             // A lock writes the entries of its own move, and the registry reads classes and policies on demand.
             Notice::Locked(_) | Notice::Class(_) | Notice::Policy(_) => {}
         }

@@ -36,6 +36,7 @@ impl Checker<'_, '_> {
                     && (!self.has_arrived(view, record) || planted!(ExpiryAfterArrival))
                     && (record.until <= self.time.expected_ms || planted!(RefundOnAnyRefusal))
             }
+            Notice::Replaced(it) => self.registry.successor(view, &it.key) == Some(it.successor),
             Notice::Class(text) | Notice::Policy(text) => {
                 let Some(VersionKeys { key, .. }) = notice.version_keys() else { return false };
                 self.registry.has_text(view, key, text)
@@ -90,6 +91,18 @@ impl Checker<'_, '_> {
             if !follows_previous || self.registry.get(view, key).is_some() {
                 let why = "has a version of a class or a policy that is not the next one here";
                 return Err(Rule::ClassVersion.at(PROOF, why));
+            }
+        }
+        for notice in delivery.notices() {
+            let Notice::Replaced(replacement) = notice else { continue };
+            if !link.classes {
+                let why =
+                    format_args!("has the replacement of a key, which does not come from `{name}`");
+                return Err(Rule::LinkMismatch.at(PROOF, why));
+            }
+            if self.registry.successor(view, &replacement.key).is_some() {
+                let why = format_args!("replaces {}, which is replaced here", replacement.key);
+                return Err(Rule::KeyReplaced.at(PROOF, why));
             }
         }
         self.check_tallies(view, transaction, "asset.data.settles")

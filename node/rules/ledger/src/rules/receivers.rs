@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::{Checker, FIRST_INPUT, OutputState, View, is_act_of_authority, spent_outputs};
+use super::{
+    Checker, FIRST_INPUT, OutputState, View, allowances, is_act_of_authority, spent_outputs,
+};
 use crate::{
     class::{Class, Receivers, RegisterRules},
     condition::Fingerprint,
@@ -198,9 +200,18 @@ fn check_signed(
     transaction: &Parsed,
     members: &[&Parsed],
 ) -> Result<(), Refusal> {
-    let mut signers = BTreeSet::<&PublicKey>::new();
+    let mut signers = BTreeSet::<PublicKey>::new();
+    let own_index = transaction.group().map(|group| group.index);
     for member in members.iter().chain([&transaction]) {
-        signers.extend((0..member.inputs().len()).flat_map(|input| member.signers(input)));
+        let Some(used) = member.allowance_use() else {
+            signers.extend(member.signing_keys().map(|(address, _)| address));
+            continue;
+        };
+        // A spender consents for itself. The owner has consented to nothing but its price.
+        signers.insert(used.spender);
+        if used.payment.is_some_and(|payment| Some(payment.member) == own_index) {
+            signers.insert(allowances::owner_of(member));
+        }
     }
     match receivers.iter().find(|key| !signers.contains(key)) {
         Some(key) if !planted!(ReceiverUnasked) => {

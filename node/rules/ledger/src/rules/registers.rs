@@ -140,7 +140,8 @@ impl Checker<'_, '_> {
             if !planted!(FrozenMoves) {
                 // Only the senders are checked. A frozen key gets no new shares, but still receives transfers, because
                 // each payer would otherwise have to check first.
-                let owners = rows.iter().flat_map(|row| &row.owners);
+                let spender = transaction.allowance_use().map(|used| &used.spender);
+                let owners = rows.iter().flat_map(|row| &row.owners).chain(spender);
                 self.check_not_frozen(view, &accepted.class, &accepted.rules, Some(asset), owners)?;
             }
             if !keeps_owner(transaction, rows) && !planted!(ExpiredMoves) {

@@ -5,9 +5,10 @@
 
 use std::{ops::Deref, sync::OnceLock};
 
-use super::{Declaration, InputSignature, Parsed};
+use super::{Declaration, Parsed};
 use crate::{
     block::PartHashes,
+    condition::proxy_message,
     execution::Outcome,
     ids::Hash,
     signature::{self, Claim},
@@ -20,6 +21,7 @@ const HASHED_TOGETHER: usize = 32;
 
 /// A transaction whose signatures are valid. Only [`admit`] creates it, so the type proves the verification. In the
 /// [replay](crate::execution::replayed) of an erased transaction, the certificate of its block proves that instead.
+/// A signature by another key than its address proves nothing about that address before the rules have accepted it.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Admitted {
@@ -93,16 +95,18 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
 
 /// Returns for each signature of each transaction, in order, whether it is valid.
 fn verify_signatures(transactions: &[Parsed]) -> Vec<bool> {
-    let claims: Vec<Claim<'_>> = transactions
-        .iter()
-        .flat_map(|Parsed { signatures, messages, .. }| {
-            signatures.iter().map(|InputSignature { input, key, signature }| Claim {
-                key: *key,
-                message: &messages[*input],
-                signature: *signature,
-            })
-        })
-        .collect();
+    let signatures = transactions.iter().flat_map(|Parsed { signatures, messages, .. }| {
+        signatures.iter().map(|signed| (signed, &messages[signed.input]))
+    });
+    let of_proxies = signatures.clone().filter(|(signed, _)| signed.proxy.is_some());
+    let proxy_messages =
+        Vec::from_iter(of_proxies.map(|(signed, message)| proxy_message(message, &signed.key)));
+    let mut proxy_messages = proxy_messages.iter();
+    let claims = Vec::from_iter(signatures.map(|(signed, message)| {
+        let own_message = signed.proxy.and_then(|_| proxy_messages.next());
+        let message = own_message.map_or(message.as_slice(), Vec::as_slice);
+        Claim { key: signed.signer(), message, signature: signed.signature }
+    }));
     signature::all_hold(&claims)
 }
 

@@ -4,10 +4,13 @@
 
 use super::{Input, InputSignature, Operation, Output, python::python_str};
 use crate::{
-    condition::{Condition, ConditionError, Fingerprint, Fulfillment, FulfillmentError},
+    condition::{
+        Condition, ConditionError, Fingerprint, Fulfillment, FulfillmentError, KeySignature,
+    },
     ids::{OutputReference, PublicKey, TransactionId},
     json::{Strictness, Value},
     limits::{AMOUNT_MAX, INPUTS_MAX, OUTPUTS_MAX},
+    protocol::Protocol,
     refusal::{Refusal, SchemaFault},
     signature,
 };
@@ -35,6 +38,7 @@ pub(super) fn read(
     transaction: &Value<'_>,
     operation: Operation,
     strictness: Strictness,
+    protocol: Protocol,
 ) -> Result<TransactionBody, Refusal> {
     let array = |name| transaction.get(name).and_then(Value::as_array).expect(SHAPE);
     let input_values = array("inputs");
@@ -42,7 +46,7 @@ pub(super) fn read(
     if input_values.len() > INPUTS_MAX || output_values.len() > OUTPUTS_MAX {
         return Err(Refusal::TooMany { inputs: input_values.len(), outputs: output_values.len() });
     }
-    let fulfilled_inputs = input_values.iter().map(|input| read_input(input, strictness));
+    let fulfilled_inputs = input_values.iter().map(|input| read_input(input, strictness, protocol));
     let fulfilled_inputs = fulfilled_inputs.collect::<Result<Vec<_>, Refusal>>()?;
     let outputs = output_values.iter().map(|output| read_output(output, strictness));
     let outputs = outputs.collect::<Result<Vec<_>, Refusal>>()?;
@@ -66,11 +70,9 @@ pub(super) fn read(
     let mut signatures = Vec::with_capacity(fulfilled_inputs.len());
     let mut inputs = Vec::with_capacity(fulfilled_inputs.len());
     for (index, FulfilledInput { input, fulfillment }) in fulfilled_inputs.into_iter().enumerate() {
-        let of_input = fulfillment.signatures().into_iter();
-        signatures.extend(of_input.map(|(key, signature)| InputSignature {
-            input: index,
-            key,
-            signature,
+        let of_input = fulfillment.key_signatures().into_iter();
+        signatures.extend(of_input.map(|(key, KeySignature { proxy, signature })| {
+            InputSignature { input: index, key, proxy, signature }
         }));
         inputs.push(input);
     }
@@ -81,16 +83,21 @@ fn read_id(value: &Value<'_>) -> TransactionId {
     value.as_str().and_then(|text| text.parse().ok()).expect(SHAPE)
 }
 
-fn read_input(input: &Value<'_>, strictness: Strictness) -> Result<FulfilledInput, Refusal> {
+fn read_input(
+    input: &Value<'_>,
+    strictness: Strictness,
+    protocol: Protocol,
+) -> Result<FulfilledInput, Refusal> {
     let field = |name| input.get(name).expect(SHAPE);
     // An unsigned transaction may have an object here, which the schema allows.
     let text = field("fulfillment").as_str().ok_or(Refusal::Fulfillment)?;
-    let fulfillment = Fulfillment::parse(text, strictness).map_err(|error| match error {
-        FulfillmentError::Malformed => Refusal::Fulfillment,
-        limit @ (FulfillmentError::Depth | FulfillmentError::Keys) => {
-            Refusal::ConditionLimit(limit.to_string())
-        }
-    })?;
+    let fulfillment =
+        Fulfillment::parse_by(text, strictness, protocol).map_err(|error| match error {
+            FulfillmentError::Malformed => Refusal::Fulfillment,
+            limit @ (FulfillmentError::Depth | FulfillmentError::Keys) => {
+                Refusal::ConditionLimit(limit.to_string())
+            }
+        })?;
     // The JSON's `fulfills` names the spent output. It is not `Input::fulfils`, which is a condition.
     let reference = field("fulfills");
     let spends = if reference.is_null() { None } else { Some(read_reference(reference)) };

@@ -41,8 +41,8 @@ pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
     free_form::check_names(&value).err()
 }
 
-/// The refusal of these bytes by a parser that knows only the terms of `protocol`, which is 3 or later. `None` if that
-/// parser accepts them.
+/// The refusal of these bytes by a parser that knows only the terms and the fulfillments of `protocol`. `None` if that
+/// parser accepts them. Before protocol 3, ask [`refusal_without_reserved_name`] first.
 pub(crate) fn refusal_of_terms(bytes: &[u8], protocol: Protocol) -> Option<Refusal> {
     parse_without_scanner(bytes, Strictness::Strict, protocol).err()
 }

@@ -86,7 +86,7 @@ pub fn assert_scanner_agrees(bytes: &[u8]) {
     }
 }
 
-/// Parses a transaction, and allows only the terms of `protocol`, which is 3 or later.
+/// Parses a transaction, and allows only the terms and the fulfillments of `protocol`.
 pub(super) fn parse_without_scanner(
     bytes: &[u8],
     strictness: Strictness,
@@ -213,7 +213,7 @@ fn check_content(
     };
     let (body, data_spans) = match document.scanned {
         Some(scanned) => (scanned.body, Some(scanned.data_spans)),
-        None => (body::read(value, operation, strictness)?, None),
+        None => (body::read(value, operation, strictness, protocol)?, None),
     };
 
     let mut parsed = Parsed::new(bytes, hashes.id, operation, body, strictness);

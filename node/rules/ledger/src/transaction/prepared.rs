@@ -2,7 +2,7 @@
 //!
 //! The format is that of BigchainDB's drivers for a prepared transaction: `id` is null, and the
 //! `fulfillment` of each input has the details of its condition. There, a `signature` stands beside the
-//! `public_key` that made it.
+//! `public_key` that made it, and so does the `signer`, if [another key](crate::signers) has signed in its place.
 //!
 //! The *details* of a condition are its JSON form, as in `condition.details` of an output. The *payer* is the key to
 //! which an idempotency key belongs. The rules demand its signature even where a threshold is reached without it.
@@ -15,15 +15,15 @@ use super::{
     reserved,
 };
 use crate::{
-    condition::{Condition, ConditionError, Fulfillment},
+    condition::{Condition, ConditionError, Fulfillment, KeySignature},
     ids::{Hash, OutputReference, PublicKey},
     json::{self, JsonError, Spelling, Strictness, Value},
     limits::TRANSACTION_BYTES_MAX,
-    signature::{self, Claim, SignError, SigningKey},
+    signature::{SignError, SigningKey},
 };
 
-/// The signatures of an input so far, by the keys that have made them.
-type Signatures = BTreeMap<PublicKey, [u8; 64]>;
+/// The signatures of an input so far, by their addresses.
+type Signatures = BTreeMap<PublicKey, KeySignature>;
 
 /// Why a text is not a prepared transaction.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -105,8 +105,7 @@ impl Prepared {
         let prepared = Self::new(&value, inputs.collect::<Result<_, _>>()?);
         for (input, message) in prepared.inputs.iter().zip(prepared.messages()) {
             for (key, signature) in &input.signatures {
-                let claim = Claim { key: *key, message: &message, signature: *signature };
-                if !signature::holds(&claim) {
+                if !signature.holds(key, &message) {
                     return Err(PreparedError::Signature(*key));
                 }
             }
@@ -132,7 +131,7 @@ impl Prepared {
         for (input, message) in self.inputs.iter_mut().zip(messages) {
             let owners = input.condition.keys();
             for key in keys.iter().filter(|key| owners.contains(&key.public())) {
-                let signature = key.try_sign(&message)?;
+                let signature = KeySignature::by(*key, &message, |bytes| key.try_sign(bytes))?;
                 if input.signatures.insert(key.public(), signature).is_none() {
                     added += 1;
                 }
@@ -231,10 +230,13 @@ impl Prepared {
         signed_messages(self.inputs.iter().map(|input| signing.for_input(input.spends)))
     }
 
-    /// The payer of its idempotency key.
+    /// The payer of its idempotency key. The spender of an allowance is none to wait for: it signs in the owner's place.
     fn payer(&self) -> Option<PublicKey> {
         let value = self.to_value();
-        let payer = reserved::member(&value)?.get("idempotency")?.get("payer")?;
+        let payer = reserved::member(&value)
+            .filter(|terms| terms.get("allowance").is_none())?
+            .get("idempotency")?
+            .get("payer")?;
         payer.as_str()?.parse().ok()
     }
 }
@@ -255,7 +257,7 @@ impl PreparedInput {
                 }
             }
         }
-        Fulfillment::with(&self.condition, &mut |key| signatures.get(key).copied())
+        Fulfillment::assemble(&self.condition, &mut |key| signatures.get(key).copied())
     }
 }
 
@@ -288,13 +290,14 @@ fn count_missing(condition: &Condition, signatures: &Signatures) -> usize {
 fn details_json(condition: &Condition, signatures: &Signatures) -> String {
     match condition {
         Condition::Ed25519(key) => {
-            let signature = signatures.get(key).map(|signature| {
+            let signature = signatures.get(key).map(|KeySignature { proxy, signature }| {
                 // 64 bytes have at most 88 digits in base58.
                 let mut text = [0; 88];
                 let length = five8::encode_64(signature, &mut text);
                 let text: String =
                     text[..usize::from(length)].iter().copied().map(char::from).collect();
-                format!(r#""signature":"{text}","#)
+                let signer = proxy.map(|key| format!(r#""signer":"{key}","#)).unwrap_or_default();
+                format!(r#""signature":"{text}",{signer}"#)
             });
             let signature = signature.unwrap_or_default();
             format!(r#"{{"public_key":"{key}",{signature}"type":"ed25519-sha-256"}}"#)
@@ -343,7 +346,13 @@ fn read_details(details: &Value<'_>, signatures: &mut Signatures) -> Option<Cond
         {
             let mut bytes = [0; 64];
             five8::decode_64(signature.as_str()?, &mut bytes).ok()?;
-            signatures.insert(key, bytes);
+            let proxy = match details.get("signer") {
+                Some(signer) => {
+                    Some(signer.as_str()?.parse().ok().filter(|signer| *signer != key)?)
+                }
+                None => None,
+            };
+            signatures.insert(key, KeySignature { proxy, signature: bytes });
         }
         return Some(Condition::Ed25519(key));
     }
@@ -437,7 +446,8 @@ mod tests {
         prepared.sign(&[&partner]);
         let mut needed = prepared.inputs[0].signatures.clone();
         needed.remove(&director.public());
-        let expected = Fulfillment::with(&condition, &mut |key| needed.get(key).copied()).unwrap();
+        let expected =
+            Fulfillment::assemble(&condition, &mut |key| needed.get(key).copied()).unwrap();
         let signed = String::from_utf8(prepared.signed().unwrap()).unwrap();
         assert!(signed.contains(&expected.to_text()), "{signed}");
     }

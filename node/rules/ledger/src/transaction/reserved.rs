@@ -14,6 +14,7 @@ mod declaration;
 mod entries;
 mod links;
 mod register;
+mod signers;
 mod syntax;
 
 pub use declaration::Declaration;
@@ -195,6 +196,10 @@ impl Reserved {
 
     /// The first protocol that certainly accepts these terms.
     pub(super) fn earliest_protocol(&self) -> Protocol {
+        let is_replacement = |notice: &Notice| matches!(notice, Notice::Replaced(_));
+        if self.terms.delegates_signing() || self.all_notices().any(is_replacement) {
+            return Protocol::V7;
+        }
         if self
             .register
             .as_ref()
@@ -205,7 +210,7 @@ impl Reserved {
         // Every definition of a class counts, because it may use syntax that protocol 6 has added. Only the parser of
         // an earlier protocol could tell.
         let is_admission = self.register.as_ref().is_some_and(|terms| terms.admission.is_some());
-        if self.has_classes() || is_admission {
+        if self.all_notices().any(|notice| matches!(notice, Notice::Class(_))) || is_admission {
             return Protocol::V6;
         }
         let may_need_protocol_5 = self.has_short_expiry
@@ -245,8 +250,10 @@ impl Reserved {
             register::check_terms(field, register_terms, &terms, transaction)?;
         }
         links::check_payout(field, &terms, transaction)?;
-        let idempotency_key =
-            field.optional("idempotency", |key| syntax::read_idempotency_key(key, transaction))?;
+        signers::check_terms(field, &terms, transaction)?;
+        let idempotency_key = field.optional("idempotency", |key| {
+            syntax::read_idempotency_key(key, &terms, transaction)
+        })?;
         let motion = field.optional("motion", |motion| Motion::read(motion, protocol))?;
         Ok(Self {
             class_keys: terms.class.as_ref().map(ClassKeys::new),
@@ -262,15 +269,16 @@ impl Reserved {
         })
     }
 
-    /// Whether it contains the definition of a class: in a delivery, or in one of its own notices. The declaration of a
-    /// class has such a notice too.
-    fn has_classes(&self) -> bool {
-        if let Some(Declaration::Delivery(delivery)) = self.declaration.as_deref()
-            && delivery.has_classes()
-        {
-            return true;
-        }
-        self.notices.iter().any(|notice| matches!(notice, Notice::Class(_)))
+    /// Its own notices, and those of its delivery. The declaration of a class has a notice with its definition.
+    fn all_notices(&self) -> impl Iterator<Item = &Notice> {
+        let delivered = self.declaration.as_deref().and_then(|declaration| {
+            if let Declaration::Delivery(delivery) = declaration {
+                Some(delivery.notices())
+            } else {
+                None
+            }
+        });
+        self.notices.iter().chain(delivered.into_iter().flatten())
     }
 
     /// Adds the values of an asset's data that the registry keeps: its unique values and its figures.

@@ -132,7 +132,12 @@ impl<'t> Scanner<'t, '_> {
         require(parse_key(self.read_string()?)? == key)?;
         let fulfils = Fingerprint::of_key(&key);
         self.fulfillments.push(span);
-        self.body.signatures.push(InputSignature { input: self.body.inputs.len(), key, signature });
+        self.body.signatures.push(InputSignature {
+            input: self.body.inputs.len(),
+            key,
+            proxy: None,
+            signature,
+        });
         self.body.inputs.push(Input { owners_before: vec![key], spends, fulfils });
         self.skip("]}")
     }

@@ -15,6 +15,7 @@ use crate::{
     execution::Outcome,
     field::Field,
     json::{self, Strictness},
+    protocol::Protocol,
     refusal::Refusal,
 };
 
@@ -60,7 +61,7 @@ fn parse_erased(bytes: &Arc<[u8]>, strictness: Strictness) -> Option<Parsed> {
         return None;
     }
     let id = Field::root(value.get("id")?, "id").hash().ok()?;
-    let body = body::read(&value, operation, strictness).ok()?;
+    let body = body::read(&value, operation, strictness, Protocol::NEWEST).ok()?;
     let mut parsed = Parsed::new(bytes, id, operation, body, strictness);
     parsed.is_erased = true;
     // The signed messages cannot be computed without the data. `admit` needs one for each input, so zeros take their

@@ -89,7 +89,10 @@ impl Builder {
             let (kind, text) = match notice {
                 Notice::Class(text) => ("class", text),
                 Notice::Policy(text) => ("policy", text),
-                Notice::Locked(_) | Notice::Arrived(_) | Notice::Expired(_) => continue,
+                Notice::Locked(_)
+                | Notice::Arrived(_)
+                | Notice::Expired(_)
+                | Notice::Replaced(_) => continue,
             };
             let mut data = json::parse(text, Strictness::Lenient).expect("the rules have read it");
             make_storable(&mut data);

@@ -38,6 +38,7 @@ impl Reserved {
             entries.push(lock.entry(OutputReference { transaction: id, index: escrow.output }));
         }
         self.add_register_entries(transaction, &mut entries);
+        self.add_signer_entries(transaction, &mut entries);
         self.entries = entries;
     }
 
@@ -91,12 +92,12 @@ impl Reserved {
     fn kind_value(&self) -> Option<TransactionId> {
         // A vote for a motion, a freeze and a handover of custody are statements, but get the mark of a declaration,
         // which nobody can revoke. A vote cannot be withdrawn, and only the next number of its series ends a freeze or
-        // a custody.
+        // a custody. A replacement is for good.
         let is_numbered = self
             .register
             .as_ref()
             .is_some_and(|terms| terms.freeze.is_some() || terms.custody.is_some());
-        if self.motion.is_some() || is_numbered {
+        if self.motion.is_some() || self.terms.successor.is_some() || is_numbered {
             return Some(registry::DECLARATION);
         }
         match self.terms {

@@ -75,7 +75,7 @@ impl Reserved {
     ) -> Result<Declaration, Refusal> {
         data.only(&["notices"])?;
         let field = data.required("notices")?;
-        self.notices = field.binary(Notice::decode_all)?;
+        self.notices = field.binary(|bytes| Notice::decode_all(bytes, protocol))?;
         Notice::check_protocol(self.notices.iter(), protocol, field)?;
         Ok(Declaration::Notices)
     }

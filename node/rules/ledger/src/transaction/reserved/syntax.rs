@@ -5,6 +5,7 @@
 //!
 //! A [`Field`] is a JSON value with its path, which a refusal names.
 
+use super::signers;
 use crate::{
     condition::Condition,
     field::{Field, INTEGER_MAX, names_if},
@@ -45,12 +46,14 @@ pub(super) fn check_names(
             names_if(protocol.has_registers(), &TERMS_OF_CREATE),
             names_if(protocol.has_living_registers(), &LATER_TERMS_OF_CREATE),
             names_if(protocol.limits_receivers(), &ADMISSION),
+            names_if(protocol.delegates_signing(), &["successor", "allow"]),
             names_if(protocol.has_recalls(), &RECALL),
         ])?,
         Operation::Transfer => reserved.only_of(&[
             NAMES_IN_TRANSFER,
             names_if(protocol.has_registers(), &TERMS_OF_TRANSFER),
             names_if(protocol.has_living_registers(), &LATER_TERMS_OF_TRANSFER),
+            names_if(protocol.delegates_signing(), &["allowance"]),
             names_if(protocol.bounds_refunds(), &REPAYS),
         ])?,
         Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
@@ -92,11 +95,15 @@ pub(super) fn read_terms(
         arrival: reserved.optional("arrival", |term| Payout::read(term, ARRIVAL))?,
         refund: reserved.optional("refund", |term| Payout::read(term, REFUND))?,
         files: reserved.optional_list("files", FILES_MAX, read_file)?,
+        successor: reserved.optional("successor", |key| key.key())?,
+        allow: reserved.optional("allow", signers::read_allowance)?,
+        allowance: reserved.optional("allowance", signers::read_use)?,
     })
 }
 
 pub(super) fn read_idempotency_key(
     field: Field<'_>,
+    terms: &Terms,
     transaction: &Parsed,
 ) -> Result<IdempotencyKey, Refusal> {
     field.only(&["key", "payer", "request"])?;
@@ -105,6 +112,12 @@ pub(super) fn read_idempotency_key(
     // The rules do not read `request`, so only its form is checked.
     field.optional("request", |request| request.hash::<Hash>())?;
     let hash = key_field.hash()?;
+    // The signatures of a spender stand in the owner's place, but the owner's keys are not the spender's to use up.
+    if let Some(used) = &terms.allowance {
+        let is_spender = payer_field.key().is_ok_and(|payer| payer == used.spender);
+        let key = is_spender.then_some(IdempotencyKey { payer: used.spender, hash });
+        return key.ok_or_else(|| payer_field.must_be("the spender of the allowance"));
+    }
     if let Ok(payer) = payer_field.key()
         && transaction.signatures.iter().any(|signature| signature.key == payer)
     {
