@@ -290,6 +290,7 @@ fn of_terms(error: &TermsError) -> Rejection {
             );
             return Rejection::at("data", ErrorCode::FieldMissing, &why);
         }
+        TermsError::RefundTooLarge { .. } => (ErrorCode::RefundTooLarge, "amount"),
         TermsError::UnknownClass(_) => (ErrorCode::ClassUnknown, "class"),
         TermsError::NoClass(_) => (ErrorCode::SupplyFixed, "asset"),
         TermsError::NoPower(..) => (ErrorCode::AuthorityPower, "asset"),

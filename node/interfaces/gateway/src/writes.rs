@@ -7,7 +7,7 @@ pub(crate) mod element;
 use std::sync::atomic::Ordering::Relaxed;
 
 use cairn_client::{
-    Error, NamedRequest, PaymentError, Sent, TransactionId,
+    Error, ErrorCode, NamedRequest, PaymentError, Sent, TransactionId,
     writes::{Step, WriteRequest},
 };
 
@@ -24,9 +24,9 @@ const PLANS_MAX: usize = 20;
 
 type Outcome = cairn_client::Result<Vec<Sent>>;
 
-/// The transactions that have taken a key which a plan had chosen, such as the number of a refund.
+/// The transactions that have taken what a plan had chosen, such as the number of a refund. A refusal names none.
 #[derive(Default)]
-struct Rivals(Vec<TransactionId>);
+struct Rivals(Vec<Option<TransactionId>>);
 
 /// Makes a write that is a request of its own.
 pub(crate) async fn commit(call: &Call<'_>, plan: Planner, answer: Answerer) -> Answer {
@@ -45,7 +45,7 @@ pub(crate) async fn commit(call: &Call<'_>, plan: Planner, answer: Answerer) -> 
         };
         call.request.add_debt(steps.len().saturating_sub(1));
         call.keep_own_names().await?;
-        let has_chosen_key = steps.iter().any(Step::has_own_key);
+        let has_chosen_key = steps.iter().any(Step::can_be_overtaken);
         let outcome = call.write(steps).await;
         if is_brief && outcome.is_ok() {
             return answer(call, outcome);
@@ -69,15 +69,23 @@ pub(crate) fn unplanned(call: &Call<'_>, rejection: Rejection, answer: Answerer)
 impl Rivals {
     /// Whether the write has lost to a new rival, so that another plan can succeed.
     fn have_grown(&mut self, outcome: &Outcome) -> Result<bool, Rejection> {
-        let Some(rival) = rival_in(outcome).filter(|rival| !self.0.contains(rival)) else {
+        let rival = rival_in(outcome);
+        if !is_overtaken(outcome) || rival.is_some() && self.0.contains(&rival) {
             return Ok(false);
-        };
+        }
         self.0.push(rival);
         if self.0.len() == PLANS_MAX {
             return Err(Error::from(PaymentError::Contended(PLANS_MAX)).into());
         }
         Ok(true)
     }
+}
+
+fn is_overtaken(outcome: &Outcome) -> bool {
+    use ErrorCode::{IdempotencyKeyUsed, RefundStale, ReversalDone};
+    let code = outcome.as_ref().err().and_then(Error::code);
+    rival_in(outcome).is_some()
+        || matches!(code, Some(IdempotencyKeyUsed | RefundStale | ReversalDone))
 }
 
 fn rival_in(outcome: &Outcome) -> Option<TransactionId> {

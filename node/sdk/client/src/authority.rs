@@ -53,8 +53,9 @@ pub struct AuthorityAct {
     allows_everything: bool,
     pub(crate) named: Option<OutputReference>,
     idempotency_key: Option<String>,
-    /// The term `reverses`.
+    /// The payment that it pays back. Without `repays` it is the term `reverses`.
     pub(crate) reverses: Option<TransactionId>,
+    pub(crate) repays: Option<cairn_ledger::refund::Refund>,
 }
 
 impl AuthorityAct {
@@ -80,6 +81,7 @@ impl AuthorityAct {
             named: None,
             idempotency_key: None,
             reverses: None,
+            repays: None,
         }
     }
 
@@ -418,7 +420,8 @@ impl Client {
 
         let mut own = RegisterTerms::default();
         own.authority = Some(Act { act: power, from: owned.owners.clone() });
-        own.reverses = act.reverses;
+        own.reverses = act.reverses.filter(|_| act.repays.is_none());
+        own.repays = act.repays;
         if let Some(class) =
             standing.class.clone().filter(|_| standing.rules.records && power == Power::Withdraw)
         {

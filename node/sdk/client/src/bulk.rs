@@ -347,6 +347,7 @@ impl Question {
             | ["v2", "accounts", _, "balances"]
             | ["v2", "assets", _, "standing" | "descendants"]
             | ["v2", "classes", _, "freezes"]
+            | ["v2", "transactions", _, "refunds"]
             | ["v2", "idempotency-keys", _, _] => true,
             _ => false,
         };

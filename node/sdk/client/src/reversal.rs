@@ -1,19 +1,22 @@
 //! Pays a payment back, once.
 //!
-//! The receiver's repayments have a numbered series of idempotency keys, so the ledger commits one of two rivals. The
-//! repayment of all that is left also has the term `reverses`, which the authority's has too.
+//! From protocol 7 on each refund has the term `repays`, and the ledger adds them up. Before, the receiver's repayments
+//! have a numbered series of idempotency keys, so the ledger commits one of two rivals, and the repayment of all that is
+//! left has the term `reverses`. Only their transactions show what these have paid, so a client subtracts that from the
+//! limit in its term.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Display,
+use std::{collections::BTreeSet, fmt::Display};
+
+use cairn_api_types::registers::{Refunds, Standing};
+use cairn_ledger::{
+    idempotency::IdempotencyKey,
+    json::Value,
+    refund::{Refund, received_in},
 };
 
-use cairn_api_types::registers::Standing;
-use cairn_ledger::{idempotency::IdempotencyKey, json::Value};
-
 use crate::{
-    AuthorityAct, Client, Condition, Error, Operation, Parsed, PublicKey, Result, Sent, Share,
-    SigningKey, TermsError, TransactionId, Transfer,
+    AuthorityAct, Client, Condition, Error, ErrorCode, Height, Parsed, PublicKey, Query, Result,
+    Sent, Share, SigningKey, TermsError, TransactionId, Transfer,
     escrow::escrows_in,
     idempotency::Earlier,
     moves::public_keys,
@@ -27,6 +30,9 @@ const REVERSES: &str = "reverses";
 
 /// The length of the series of idempotency keys of one payment and receiver.
 pub(crate) const REPAYMENT_KEYS: u32 = 101;
+
+/// A reversal gives up after so many other refunds have come first.
+const RIVALS_MAX: usize = 20;
 
 /// The return of all that one key has received in a payment, for [`Client::reverse`].
 #[derive(Clone, Debug)]
@@ -55,6 +61,8 @@ pub(crate) struct Repaid {
     pub(crate) completion: Option<Sent>,
     /// The number of the receiver's first unused idempotency key.
     pub(crate) next: u32,
+    /// The refunds with the term `repays`; `None` before protocol 7.
+    pub(crate) refunds: Option<Refunds>,
 }
 
 impl Reversal {
@@ -99,10 +107,17 @@ impl Reversal {
 }
 
 impl Repaid {
+    /// The term of the next refund; `None` before protocol 7.
+    pub(crate) fn term(&self, payment: TransactionId, amount: u64) -> Option<Refund> {
+        let Refunds { number, total, .. } = self.refunds?;
+        let number = number.saturating_add(1);
+        Some(Refund { payment, number, total: total + amount, limit: total + self.left })
+    }
+
     /// A receiver can use an idempotency key for anything, so only the shares that reach the payer count.
     fn add(&mut self, earlier: &Earlier, debt: &Debt) {
         let made = &earlier.transaction;
-        if made.asset() != debt.asset || made.withdrawn().is_some() {
+        if made.asset() != debt.asset || made.withdrawn().is_some() || refund_in(made).is_some() {
             return;
         }
         for output in
@@ -126,28 +141,40 @@ impl Client {
         let debt = self.debt_of(reversal, &signers)?;
         let standing = self.standing(&debt.asset)?;
         let is_receiver = signers.contains(&debt.receiver);
-        let repaid = self.repaid(reversal, &debt, &standing, !is_receiver)?;
-        if let Some(earlier) = repaid.completion {
-            return Ok(earlier);
+        let mut repaid = self.repaid(reversal, &debt, &standing, !is_receiver)?;
+        let mut rivals = 0;
+        loop {
+            if let Some(earlier) = repaid.completion {
+                return Ok(earlier);
+            }
+            let error = match self.repay(reversal, &debt, &repaid, &standing, keys) {
+                Ok(sent) => return Ok(sent),
+                Err(error) => error,
+            };
+            // Another signer may have been faster, with all of it or with a part.
+            let may_go_on = error.code() == Some(&ErrorCode::RefundStale) && rivals < RIVALS_MAX;
+            rivals += 1;
+            let now = self.repaid(reversal, &debt, &standing, false).ok();
+            repaid = now.filter(|now| may_go_on || now.completion.is_some()).ok_or(error)?;
         }
-        // Another signer may have been faster.
-        self.repay(reversal, &debt, &repaid, &standing, keys).or_else(|error| {
-            let now = self.repaid(reversal, &debt, &standing, false);
-            now.ok().and_then(|now| now.completion).ok_or(error)
-        })
     }
 
-    /// The receiver's transfer of an amount to the payer, with the idempotency key of this number.
+    /// The receiver's transfer of an amount to the payer.
     pub(crate) fn repayment(
         &self,
         reversal: &Reversal,
         debt: &Debt,
+        repaid: &Repaid,
         amount: u64,
-        number: u32,
     ) -> Result<Transfer> {
         let metadata = self.naming_payment(reversal, &debt.asset)?;
-        let transfer = Transfer::of(debt.asset).share(Share { amount, ..debt.share.clone() });
-        Ok(transfer.metadata(metadata).idempotency_key(reversal.numbered_name(number)))
+        let share = Share { amount, ..debt.share.clone() };
+        let mut transfer = Transfer::of(debt.asset).share(share).metadata(metadata);
+        transfer.repays = repaid.term(reversal.payment, amount);
+        // The ledger takes the term `reverses` once for each amount, and two parts can be equal.
+        let has_term = transfer.repays.is_some() || amount == repaid.left;
+        transfer.reverses = has_term.then_some(reversal.payment);
+        Ok(transfer)
     }
 
     fn repay(
@@ -158,11 +185,10 @@ impl Client {
         standing: &Standing,
         keys: &[&SigningKey],
     ) -> Result<Sent> {
-        let reverses = Some(reversal.payment);
         let Debt { asset, receiver, share } = debt.clone();
         if let Some(receiver) = keys.iter().find(|it| it.public() == receiver) {
-            let mut transfer = self.repayment(reversal, debt, repaid.left, repaid.next)?;
-            transfer.reverses = reverses;
+            let transfer = self.repayment(reversal, debt, repaid, repaid.left)?;
+            let transfer = transfer.idempotency_key(reversal.numbered_name(repaid.next));
             return self.transfer_here(&[transfer], &[*receiver]).remove(0);
         }
         let authority = standing.authority.clone().unwrap_or_default().keys;
@@ -175,24 +201,16 @@ impl Client {
         }
         let name = reversal.name_for_authority(debt);
         let mut act = AuthorityAct::reassign(asset, receiver, share.condition, reversal.name());
-        act.reverses = reverses;
+        act.reverses = Some(reversal.payment);
+        act.repays = repaid.term(reversal.payment, repaid.left);
         Ok(self.act(&act.amount(repaid.left).idempotency_key(name), keys)?.remove(0))
     }
 
     pub(crate) fn debt_of(&self, reversal: &Reversal, signers: &[PublicKey]) -> Result<Debt> {
         let payment = self.current_transaction(&reversal.payment)?;
-        let is_of_register = payment.register_terms().is_some_and(|it| {
-            it.authority.is_some() || it.revision.is_some() || it.accept.is_some()
-        });
-        if payment.operation() != Operation::Transfer || is_of_register {
-            return Err(reversal.impossible("it is no payment from one owner to another"));
-        }
-        if payment.inputs().iter().any(|it| it.fulfils != payment.inputs()[0].fulfils) {
-            return Err(reversal.impossible("it has several payers"));
-        }
+        let mut received = received_in(&payment).map_err(|why| reversal.impossible(why))?;
         self.announce(|| self.standing(&payment.asset()));
         let payer = self.payer_of(&payment)?;
-        let mut received = received_in(&payment);
         received.retain(|key, _| Condition::Ed25519(*key) != payer);
         let signer = signers.iter().find(|it| received.contains_key(it));
         let only = received.keys().next().filter(|_| received.len() == 1);
@@ -225,8 +243,8 @@ impl Client {
         Ok(output_of(&maker, spent.index, payment.asset())?.spend.condition)
     }
 
-    /// What the receiver and the authority have paid back so far. The ledger does not refuse an act of the authority
-    /// after a part, nor a part after that act. So their signers ask for a second opinion on each unused key.
+    /// What the receiver and the authority have paid back so far. Before protocol 7 the ledger does not refuse an act
+    /// of the authority after a part, nor a part after that act. So their signers ask for a second opinion on each unused key.
     pub(crate) fn repaid(
         &self,
         reversal: &Reversal,
@@ -245,10 +263,21 @@ impl Client {
             let mut others = self.each_alone().skip(1);
             Ok(others.find_map(|other| Earlier::find(&other, &key, height).ok()).flatten())
         };
+        // The remembered status may be from before the upgrade.
+        let has_terms = self.status_with_protocol()?.rules().bounds_refunds()
+            || self.status()?.rules().bounds_refunds();
+        let refunds = || {
+            let path = format!("/api/v2/transactions/{}/refunds", reversal.payment);
+            self.read_object::<Refunds>(&path, Query::new().owner(&debt.receiver))
+        };
+        if has_terms {
+            self.announce(refunds);
+        }
         for key in &authority {
             self.announce(|| find(*key, &reversal.name_for_authority(debt)));
         }
-        let mut repaid = Repaid { left: debt.share.amount, completion: None, next: 1 };
+        let mut repaid =
+            Repaid { left: debt.share.amount, completion: None, next: 1, refunds: None };
         while repaid.left > 0
             && repaid.next <= REPAYMENT_KEYS
             && let Some(earlier) = find(debt.receiver, &reversal.numbered_name(repaid.next))?
@@ -261,6 +290,21 @@ impl Client {
                 && let Some(earlier) = find(*key, &reversal.name_for_authority(debt))?
             {
                 repaid.add(&earlier, debt);
+            }
+        }
+        if has_terms && repaid.left > 0 {
+            let refunds = refunds()?;
+            repaid.left = repaid.left.saturating_sub(refunds.total);
+            repaid.refunds = Some(refunds);
+            if let Some(last) = refunds.last.filter(|_| repaid.left == 0) {
+                let is_last = |made: &Parsed| {
+                    refund_in(made).is_some_and(|it| {
+                        (it.payment, it.total) == (reversal.payment, refunds.total)
+                    })
+                };
+                let path = format!("/api/v2/transactions/{last}");
+                let answer = self.read(&path, Query::new(), Height(0))?.success()?;
+                repaid.completion = Some(Earlier::shown(self, &answer, is_last)?.sent);
             }
         }
         Ok(repaid)
@@ -309,16 +353,6 @@ fn plain_payer(payment: &Parsed) -> Option<Condition> {
     (is_plain && inputs[0].fulfils == signer.fingerprint()).then_some(signer)
 }
 
-/// The shares that a transfer gives to single keys on this ledger.
-fn received_in(payment: &Parsed) -> BTreeMap<PublicKey, u64> {
-    let gone = payment.withdrawn().map(|it| it.index);
-    let mut received = BTreeMap::new();
-    for (index, output) in (0..).zip(payment.outputs()) {
-        if let Condition::Ed25519(key) = output.condition
-            && gone != Some(index)
-        {
-            *received.entry(key).or_default() += output.amount;
-        }
-    }
-    received
+fn refund_in(transaction: &Parsed) -> Option<Refund> {
+    transaction.register_terms()?.repays
 }

@@ -42,8 +42,9 @@ pub struct Transfer {
     pub(crate) idempotency_key: Option<String>,
     /// The keyed hash of a [`crate::NamedRequest`].
     pub(crate) request: Option<String>,
-    /// The term `reverses`.
+    /// The payment that it pays back. Without `repays` it is the term `reverses`.
     pub(crate) reverses: Option<TransactionId>,
+    pub(crate) repays: Option<cairn_ledger::refund::Refund>,
     wait: Wait,
 }
 
@@ -62,6 +63,7 @@ impl Transfer {
             idempotency_key: None,
             request: None,
             reverses: None,
+            repays: None,
             wait: Wait::Committed,
         }
     }

@@ -150,6 +150,7 @@ pub(crate) fn statement(call: &Call<'_>) -> Answer {
                 "metadata",
                 opened(call, &movement.transaction_id, "metadata", metadata)?,
             )
+            .optional_text("refund_of", entry.refund_of.map(|id| id.to_string()))
             .flag("erased", entry.erased.is_some());
         let item = if named.is_empty() { item } else { item.list("counterparty_accounts", named) };
         items.push(item.and(of_hold));

@@ -99,6 +99,7 @@ const STATEMENT_ENTRY: Schema = Schema { name: "StatementEntry", fields: &[
     required("counterparties", TEXTS,  "Up to 16 addresses on the other side"),
     optional("more_counterparties", Boolean, "True if it has more than those"),
     optional("counterparty_accounts", List(&Object(&ADDRESS)), "Those of them that are own accounts, if a grant names them"),
+    optional("refund_of", Id, "The payment that it pays back. Only a real refund has it"),
     SHOWN_METADATA, ERASED,
     holds::OF_HOLD, holds::HOLD_ENDING, holds::CAPTURED,
 ]};

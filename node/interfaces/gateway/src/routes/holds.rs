@@ -29,6 +29,7 @@ const REVERSAL: Schema = Schema { name: "ReversalRequest", fields: &[
     required("by",             Name(Signer),    "Its receiver, which pays back"),
     optional("amount",         Amount,          "By default `everything` that is left to pay back. `null` is refused"),
     optional("to",             Name(Recipient), "Its payer, if the gateway does not keep that name"),
+    optional("cosigners",      List(&Name(Signer)), "Further accounts that sign: the payer, if the class has `receivers: \"signing\"`"),
     METADATA,
 ]};
 

@@ -154,7 +154,7 @@ impl<'a> AtomicList<'a> {
             self.call.request.add_debt(plan.steps.len().saturating_sub(self.elements.len()));
             self.call.keep_own_names().await?;
             let outcome = self.call.write(plan.steps.clone()).await;
-            if !(plan.steps.iter().any(Step::has_own_key) && rivals.have_grown(&outcome)?) {
+            if !(plan.steps.iter().any(Step::can_be_overtaken) && rivals.have_grown(&outcome)?) {
                 return service.threads.run(|| self.answers(plan, outcome)).await;
             }
         }
@@ -190,7 +190,7 @@ impl<'a> AtomicList<'a> {
                 return Err(located(Rejection::own(NOT_POSSIBLE, why)));
             }
             // Both would choose the same number.
-            if steps.iter().any(Step::has_own_key)
+            if steps.iter().any(Step::can_be_overtaken)
                 && !element.subjects().into_iter().all(|subject| refunded.insert(subject))
             {
                 let why = "pays back the same payment as an earlier write of this atomic list: give one with the sum";
@@ -220,7 +220,7 @@ impl<'a> AtomicList<'a> {
     }
 
     /// The places among the transactions of an earlier run. An element that has no plan any more has had one step. A
-    /// refund has had statements and then a transfer, of which pruning leaves only the statement with the list's key.
+    /// refund may have had statements before its transfer, and pruning leaves only those with the list's key.
     fn former_places(&self, sent: &[Sent]) -> Vec<Vec<usize>> {
         let mut places: Vec<Vec<usize>> = Vec::new();
         let mut next = 0;

@@ -13,7 +13,7 @@ use cairn_client::{
     writes::{Change, Step, WriteRequest},
 };
 
-use super::{Outcome, element::Element, rival_in, unplanned};
+use super::{Outcome, element::Element, is_overtaken, unplanned};
 use crate::{
     call::{Call, log},
     handlers::{Answer, authority::is_plain_freeze},
@@ -206,7 +206,7 @@ impl<'a, 'list> Progress<'a, 'list> {
     fn add(&mut self, element: Element<'a>, steps: Vec<Step>) {
         self.list.request.add_debt(steps.len() - 1);
         self.subjects.extend(element.subjects());
-        let has_chosen_key = steps.iter().any(Step::has_own_key);
+        let has_chosen_key = steps.iter().any(Step::can_be_overtaken);
         self.requests.push(self.list.write_request(steps, element.call.named_request()));
         self.pending.push(Pending { element, has_chosen_key });
     }
@@ -248,7 +248,7 @@ impl<'a, 'list> Progress<'a, 'list> {
         let mut answers = self.answer_together(&pending, &outcomes);
         let mut overtaken = Vec::new();
         for (Pending { element, has_chosen_key }, outcome) in pending.into_iter().zip(outcomes) {
-            if has_chosen_key && rival_in(&outcome).is_some() {
+            if has_chosen_key && is_overtaken(&outcome) {
                 overtaken.push(element);
                 continue;
             }
@@ -297,7 +297,7 @@ fn keyed(element: Element<'_>) -> Result<Element<'_>, Rejection> {
 
 /// Whether a step has taken something from the ledger that an earlier element can make stale.
 fn is_bound_to_state(step: &Step) -> bool {
-    step.has_own_key() || matches!(step.change, Change::Prepared(_) | Change::Update(_))
+    step.can_be_overtaken() || matches!(step.change, Change::Prepared(_) | Change::Update(_))
 }
 
 /// Whether an earlier write can mend the plan.

@@ -66,6 +66,16 @@ pub enum TermsError {
     /// This transaction cannot be paid back, for this reason.
     #[error("{0} cannot be reversed: {1}; nothing was sent")]
     NotReversible(TransactionId, String),
+    /// A refund is more than the rest of its payment.
+    #[error("{left} of the {paid} of payment {payment} is left to pay back; nothing was sent")]
+    RefundTooLarge {
+        /// The payment.
+        payment: TransactionId,
+        /// Its amount, with the decimals of its class.
+        paid: String,
+        /// The rest of that.
+        left: String,
+    },
     /// The name means this record now, and has meant another one before.
     #[error(
         "another record has had the name {0}, and may be the one that you read: give the id. The name now means {1}; nothing was sent"

@@ -139,7 +139,8 @@ impl Payment {
         transfer.for_merges()?;
         let metadata = client.with_terms(checked_metadata(&transfer.metadata)?, &transfer.terms)?;
         let mut own = RegisterTerms::default();
-        own.reverses = transfer.reverses;
+        own.reverses = transfer.reverses.filter(|_| transfer.repays.is_none());
+        own.repays = transfer.repays;
         let metadata = &own.add_to(&metadata).map_err(PaymentError::Build)?;
         let has_data = has_data(&free_form("null", metadata));
         let key = key_of(client, payer, name)?.or(term.map(|term| term.key));

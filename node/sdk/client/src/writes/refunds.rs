@@ -1,8 +1,8 @@
 //! Pays a payment back in parts, up to its total.
 //!
-//! Each refund is a transfer with the next idempotency key of [`crate::reversal`]'s series. Only a repayment of the
-//! whole has the first key: a statement takes that before the first part. So the state shows a whole reversal also
-//! after pruning.
+//! From protocol 7 on a refund is one transfer with the term `repays`. Before, it has the next idempotency key of
+//! [`crate::reversal`]'s series. Only a repayment of the whole has the first key then: a statement takes that before the
+//! first part. So the state shows a whole reversal also after pruning.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use serde_json::json;
 use super::{Change, Step, WriteRequest};
 use crate::{
     Client, Condition, Create, Height, PublicKey, Result, Reversal, Sent, SigningKey, Subject,
-    TransactionId,
+    TermsError, TransactionId,
     idempotency::random_name,
     reversal::{Debt, REPAYMENT_KEYS, Repaid},
 };
@@ -24,6 +24,7 @@ pub struct Refundable {
     reversal: Reversal,
     debt: Debt,
     repaid: Repaid,
+    is_unnamed: bool,
 }
 
 /// A committed transaction with one of the receiver's idempotency keys for a payment.
@@ -56,9 +57,16 @@ impl Refundable {
         self.repaid.completion
     }
 
-    /// A statement that takes the idempotency key of a request, because the transfer has one of the series.
-    pub fn request_step(&self, receiver: &Arc<SigningKey>) -> Step {
-        Step::new(Change::Create(self.statement()), Arc::clone(receiver))
+    /// For a request without an idempotency key: the refund of everything takes one of the series, by which
+    /// [`Client::repayments`] finds it after pruning.
+    #[must_use]
+    pub fn unnamed(self, is_unnamed: bool) -> Self {
+        Self { is_unnamed, ..self }
+    }
+
+    /// A statement by which a key signs the group of a refund.
+    pub fn statement_by(&self, signer: &Arc<SigningKey>) -> Step {
+        Step::new(Change::Create(self.statement()), Arc::clone(signer))
     }
 
     fn statement(&self) -> Create {
@@ -74,14 +82,27 @@ impl Repayment {
     }
 }
 
+impl Step {
+    /// Whether it has chosen a key or a number that another refund can take first.
+    pub fn can_be_overtaken(&self) -> bool {
+        self.has_own_key() || self.is_refund_by_term()
+    }
+
+    /// Whether it is a transfer with the term `repays`.
+    pub fn is_refund_by_term(&self) -> bool {
+        matches!(&self.change, Change::Transfer(transfer) if transfer.repays.is_some())
+    }
+}
+
 impl WriteRequest {
-    /// The payment, if its steps are those of one refund. The series of idempotency keys is on that payment's shard.
+    /// The payment, if its steps are those of one refund. Its refunds are counted on that payment's shard.
     pub(crate) fn refunded_payment(&self) -> Option<TransactionId> {
         let (Step { change: Change::Transfer(transfer), .. }, others) = self.steps.split_last()?
         else {
             return None;
         };
-        let payment = Reversal::payment_in(transfer.idempotency_key.as_deref()?)?;
+        let in_key = || Reversal::payment_in(transfer.idempotency_key.as_deref()?);
+        let payment = transfer.reverses.or_else(in_key)?;
         let content = Create::new(statement_data(payment)).content();
         let is_statement = |step: &Step| matches!(&step.change, Change::Create(creation) if creation.content() == content);
         others.iter().all(is_statement).then_some(payment)
@@ -96,31 +117,36 @@ impl Client {
         let read = |client: &Self, reversal: &Reversal| -> Result<Refundable> {
             let debt = client.debt_of(reversal, &[])?;
             let repaid = client.repaid(reversal, &debt, &client.standing(&debt.asset)?, true)?;
-            Ok(Refundable { reversal: reversal.clone(), debt, repaid })
+            Ok(Refundable { reversal: reversal.clone(), debt, repaid, is_unnamed: false })
         };
         self.read_each(&[reversal], read).remove(0)
     }
 
     /// The steps that pay back an amount, by default all that is left. The last is the transfer. If another refund
-    /// comes first, they fail with [`crate::PaymentError::IdempotencyKeyUsed`].
+    /// comes first, they fail with `REFUND_STALE`, or with a used idempotency key.
     ///
     /// # Errors
-    /// [`crate::TermsError::NotReversible`] if less is left.
+    /// [`TermsError::RefundTooLarge`] if less is left.
     pub fn refund_steps(
         &self,
         payment: &Refundable,
         amount: Option<u64>,
         receiver: &Arc<SigningKey>,
     ) -> Result<Vec<Step>> {
-        let Refundable { reversal, debt, repaid } = payment;
+        let Refundable { reversal, debt, repaid, is_unnamed } = payment;
         let shares = amount.unwrap_or(repaid.left);
         if !(1..=repaid.left).contains(&shares) {
             let scale = self.decimals(&debt.asset)?;
             let left = scale.text(repaid.left);
-            let total = scale.text(debt.share.amount);
-            return Err(
-                reversal.impossible(format_args!("{left} of its {total} is left to pay back"))
-            );
+            let paid = scale.text(debt.share.amount);
+            return Err(TermsError::RefundTooLarge { payment: reversal.payment, paid, left }.into());
+        }
+        let mut transfer = self.repayment(reversal, debt, repaid, shares)?;
+        if transfer.repays.is_some() {
+            if *is_unnamed && amount.is_none() {
+                transfer = transfer.idempotency_key(reversal.numbered_name(repaid.next));
+            }
+            return Ok(vec![Step::new(Change::Transfer(transfer), Arc::clone(receiver))]);
         }
         let is_part = shares < repaid.left;
         if repaid.next + u32::from(is_part) > REPAYMENT_KEYS {
@@ -131,9 +157,7 @@ impl Client {
         }
         let is_first_part = is_part && repaid.next == 1;
         let number = repaid.next + u32::from(is_first_part);
-        let mut transfer = self.repayment(reversal, debt, shares, number)?;
-        // The ledger takes the term once for each amount, and two parts can be equal.
-        transfer.reverses = (!is_part).then_some(reversal.payment);
+        transfer = transfer.idempotency_key(reversal.numbered_name(number));
         // A rival of the same amount is another refund, and no repetition.
         transfer.request = amount.map(|_| random_name());
         let mut changes = Vec::new();
@@ -147,7 +171,7 @@ impl Client {
     }
 
     /// The transactions that have a receiver's keys for a payment, in their order. It needs no blocks. If there is only
-    /// one, it is the reversal of the whole. The last one of each block is a refund.
+    /// one, it has paid all that was left. The last one of each block is a refund.
     pub fn repayments(
         &self,
         payment: TransactionId,

@@ -1,17 +1,18 @@
 //! Refunds of a payment, in whole or in parts.
 
-use std::iter;
-
 use cairn_client::{
     Client, Difference, Error, ErrorCode, PaymentError, PublicKey, Reversal, TransactionId,
-    writes::refunds::{Refundable, Repayment},
+    writes::{
+        Step,
+        refunds::{Refundable, Repayment},
+    },
 };
 
 use super::scale_of;
 use crate::{
     call::{Call, amount, is_for_everything, metadata},
     grants::{Mention, Role},
-    handlers::{Answer, Outcome, Plan},
+    handlers::{Answer, Outcome, Plan, payments::fields::cosigners},
     rejection::{LEDGER_UNAVAILABLE, NOT_POSSIBLE, Rejection},
     reply::{Object, Reply},
 };
@@ -38,6 +39,7 @@ pub(crate) fn refund(call: &Call<'_>) -> Plan {
     let receiver = call.signer(&call.body, "by")?;
     let payment = Payment::of(call)?;
     let Found::Payment(refundable) = payment.find(call)? else { return Ok(Vec::new()) };
+    let refundable = refundable.unnamed(call.element.is_none() && call.idempotency_key.is_none());
     let asset = refundable.asset();
     let amount = if is_whole { None } else { Some(amount(&call.body, scale_of(call, &asset)?)?) };
     if is_whole && refundable.completion().is_some() {
@@ -51,9 +53,13 @@ pub(crate) fn refund(call: &Call<'_>) -> Plan {
     }
     let steps = payment.shard.refund_steps(&refundable, amount, &receiver);
     let steps = steps.map_err(|error| Rejection::from(error).blaming("amount"))?;
-    // The library finds a group whose answer was lost by the key of its request. That step also keeps a list on the
-    // shard that has the other refunds.
-    Ok(iter::once(refundable.request_step(&receiver)).chain(steps).collect())
+    // Before protocol 7 a statement takes the key of the request. The library finds a group whose
+    // answer was lost by that key, and the step keeps a list on the shard that has the other refunds.
+    let mut signers = cosigners(call, &call.body, receiver.public())?;
+    if !steps.iter().any(Step::is_refund_by_term) {
+        signers.insert(0, receiver);
+    }
+    Ok(signers.iter().map(|signer| refundable.statement_by(signer)).chain(steps).collect())
 }
 
 pub(crate) fn refunded(call: &Call<'_>, outcome: Outcome) -> Answer {
@@ -62,16 +68,19 @@ pub(crate) fn refunded(call: &Call<'_>, outcome: Outcome) -> Answer {
         Err(error) => return failed(call, error),
     };
     // A statement is its own asset.
-    if let Some(transfer) = sent.iter().find(|sent| sent.asset != sent.id && !sent.resubmitted) {
+    let transfer = sent.iter().rfind(|sent| sent.asset != sent.id);
+    if let Some(transfer) = transfer.filter(|sent| !sent.resubmitted) {
         return Ok(Reply::written(*transfer));
     }
-    // After pruning, a repetition has only the statement with its key. The transfer is in the same block.
+    // After pruning, a repetition of a refund from before protocol 7 has only the statement with its key. The transfer
+    // is in the same block.
     let payment = Payment::of(call)?;
-    if let Some(statement) = sent.last()
-        && let Some(transfer) =
-            payment.repayments()?.iter().rfind(|made| made.height == statement.height)
-    {
-        return payment.reply(call, *transfer, statement.resubmitted);
+    if let Some(last) = sent.last() {
+        let numbered = payment.repayments()?.into_iter().rfind(|made| made.height == last.height);
+        let own = transfer.map(|it| Repayment { id: it.id, height: it.height, index: it.index });
+        if let Some(transfer) = numbered.or(own) {
+            return payment.reply(call, transfer, last.resubmitted);
+        }
     }
     if let Some(first) = payment.first_reversal(call)? {
         return Ok(first);

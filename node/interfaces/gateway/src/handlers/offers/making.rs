@@ -64,11 +64,10 @@ fn offer(list: &mut AtomicList<'_>) -> Answer {
         let why = format!("and `writes` need more than {GROUP_MEMBERS_MAX} transactions together");
         return Err(Rejection::at(ASKS, ErrorCode::FieldValue, &why));
     }
-    // While the offer is open, the authority could reverse the same payment.
+    // Before protocol 7 the authority could reverse the same payment while the offer is open.
     if plan.steps.iter().any(Step::has_own_key) {
-        return Err(
-            Rejection::own(NOT_POSSIBLE, "a refund cannot be part of an offer").in_field("writes")
-        );
+        return Err(Rejection::own(NOT_POSSIBLE, "a refund in an offer needs protocol 7")
+            .in_field("writes"));
     }
     let until = call.body.parsed::<jiff::Timestamp>("until");
     let until = until.ok_or_else(|| call.body.missing("until"))?.as_millisecond();

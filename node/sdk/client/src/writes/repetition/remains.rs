@@ -356,7 +356,7 @@ impl RegisterShape {
             frozen: terms.freeze.as_ref().map(|freeze| freeze.frozen),
             custodian: terms.custody.map(|handover| handover.custodian),
             accepts: terms.accept.is_some(),
-            reverses: terms.reverses,
+            reverses: terms.reverses.or(terms.repays.map(|refund| refund.payment)),
         }
     }
 }
