@@ -213,6 +213,7 @@ class Player:
             "metadata": metadata,
             "class": terms.get("class", {}).get("name", ""),
             "about": terms.get("about"),
+            "repays": terms.get("repays"),
             "signer": found["inputs"][0]["owners_before"][0],
             "erased": "erased" in found,
         }

@@ -501,7 +501,7 @@ def test_the_receiver_and_the_authority_reverse_once_at_the_same_moment(
     def too_early(*_: object) -> Flow[reversals._Repaid]:
         monkeypatch.setattr(reversals, "_repaid", look)
         yield from ()
-        return reversals._Repaid(left=30)
+        return reversals._Repaid(30, repays={"payment": payment, "number": 1, "total": "30", "limit": "30"})
 
     money = euros(client, 100)
     client.transfer(Transfer(money, to={bob.public: 60}), alice)

@@ -14,7 +14,7 @@ import { contended } from './records.js'
 import { repeatedRules, staysAtHome } from './registers.js'
 import { covering } from './selection.js'
 import { type Sent, sentOf, signAndSend } from './sending.js'
-import { idempotencyKey, randomSalt } from './terms.js'
+import { idempotencyKey, randomSalt, type Terms } from './terms.js'
 import { nameOf, type OutputReference, outputOf, sharesOf, sum, type Unspent } from './transaction.js'
 
 /** The most signatures in one act. With more, it might not fit a transaction. */
@@ -44,6 +44,7 @@ export interface Act extends Withdrawal {
   allowsEverything?: boolean
   to?: Condition
   reverses?: string
+  repays?: Terms['repays']
 }
 
 export function checkedWithdrawal(given: Withdrawal, further: string[] = []): Act {
@@ -180,6 +181,7 @@ async function nextAct(client: Reads, act: Act, keys: PublicKey[]): Promise<Prep
     retire: act.to ? undefined : 0,
     authority: { act: power, from: owned.owners ?? keysOf(owned.to) },
     reverses: act.reverses,
+    repays: act.repays,
     idempotency: act.idempotencyKey === undefined ? undefined : idempotencyKey(keys[0] ?? '', act.idempotencyKey),
     ...(deletes && { revision: { number: revision + 1, class: reference }, register: repeatedRules(rules) }),
   }

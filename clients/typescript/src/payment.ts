@@ -103,7 +103,7 @@ export class Payment {
       signer?: Signer
       /** Whether the `signer` uses the concealed form of a key that is sealed. It looks up both forms anyway. */
       conceals?: boolean
-      terms?: Pick<Terms, 'move' | 'reverses'>
+      terms?: Pick<Terms, 'move' | 'reverses' | 'repays'>
       salt?: string
     },
   ): Promise<Payment> {

@@ -57,6 +57,7 @@ export interface RegisterTerms {
   edit?: { from: PublicKey[] }
   accept?: { class: string; version: number; number: number }
   reverses?: string
+  repays?: { payment: string; number: number; total: string; limit: string }
   admission?: number
 }
 

@@ -1,13 +1,15 @@
 // Pays a payment back once, as its receiver or as the authority of its class.
 import { perform } from './acts.js'
+import type { Api } from './api.js'
 import { type Condition, keysOf, uriOf } from './conditions.js'
-import { hasCode, PaymentError } from './errors.js'
+import { hasCode, InvalidAnswer, PaymentError } from './errors.js'
 import { senderOf } from './escrows.js'
+import { route } from './http.js'
 import { useOf } from './idempotency.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
 import { checkOptions, ownMetadata } from './options.js'
 import type { Transfer } from './payment.js'
-import type { Reads } from './reads.js'
+import { type Reads, transactionIn } from './reads.js'
 import type { Standing } from './registers.js'
 import { type Sent, sentOf } from './sending.js'
 import type { Signed } from './signed.js'
@@ -22,6 +24,7 @@ export interface ReverseOptions {
 }
 
 interface Reversal {
+  id: string
   asset: string
   receiver: PublicKey
   returned: Share
@@ -33,17 +36,25 @@ interface Repaid {
   completion?: Sent
   /** The number of the receiver's first unused idempotency key. */
   number: number
+  /** The term that pays back all that is left. It needs protocol 7. */
+  repays?: Terms['repays']
 }
 
-/** The length of the receiver's series of idempotency keys for a payment. Each refund of a part has used one. */
+/** The length of the receiver's series of idempotency keys for a payment. Before protocol 7 each part has used one. */
 const KEYS = 101
+
+/** The earliest protocol with the term `repays`. */
+const REFUNDS_FROM = 7
+
+/** A reversal gives up after so many other refunds have come first. */
+const RIVALS_MAX = 20
 
 export async function reverse(
   client: Reads,
   signers: [Signer, ...Signer[]],
   id: string,
   options: ReverseOptions,
-  pay: (transfer: Transfer, terms: Pick<Terms, 'reverses'>) => Promise<Sent>,
+  pay: (transfer: Transfer, terms: Pick<Terms, 'reverses' | 'repays'>) => Promise<Sent>,
 ): Promise<Sent> {
   checkOptions(options, ['metadata', 'owner'])
   const signer = signers[0].publicKey
@@ -59,23 +70,27 @@ export async function reverse(
   const ofAuthority = `${reason} to ${receiver}`
   const authority = await keysEver(client, standing)
   const keys = authority.map((it) => idempotencyKey(it, ofAuthority))
-  const { left, completion, number } = await repaid(client, reversal, reason, keys)
-  if (completion) return completion
-  if (metadata && signer !== receiver)
-    throw new TypeError('the reversal by an authority has only its reason: leave out metadata')
-  const terms = { reverses: id }
-  const rest = { to: returned.to, amount: left }
-  const name = numbered(reason, number)
-  const payBack = (metadata: object | null) => pay({ asset, ...rest, metadata, idempotencyKey: name }, terms)
-  const unmarked = (error: unknown) => (hasCode(error, 'CLASS_SCHEMA') ? payBack(metadata) : Promise.reject(error))
-  try {
-    if (signer === receiver) return await payBack({ ...metadata, reverses: id }).catch(unmarked)
-    const act = { asset, from: receiver, ...rest, reason, idempotencyKey: ofAuthority, ...terms }
-    return (await perform(client, act, signers))[0] as Sent
-  } catch (error) {
-    // Another signer may have been faster.
-    const found = client.currentHeight().then(() => repaid(client, reversal, reason, keys))
-    return (await found.catch(() => undefined))?.completion ?? Promise.reject(error)
+  let found = await repaid(client, reversal, reason, keys)
+  for (let rivals = 0; ; rivals++) {
+    const { left, completion, number, repays } = found
+    if (completion) return completion
+    if (metadata && signer !== receiver)
+      throw new TypeError('the reversal by an authority has only its reason: leave out metadata')
+    const terms = repays ? { repays } : { reverses: id }
+    const rest = { to: returned.to, amount: left }
+    const name = numbered(reason, number)
+    const payBack = (metadata: object | null) => pay({ asset, ...rest, metadata, idempotencyKey: name }, terms)
+    const unmarked = (error: unknown) => (hasCode(error, 'CLASS_SCHEMA') ? payBack(metadata) : Promise.reject(error))
+    try {
+      if (signer === receiver) return await payBack({ ...metadata, reverses: id }).catch(unmarked)
+      const act = { asset, from: receiver, ...rest, reason, idempotencyKey: ofAuthority, ...terms }
+      return (await perform(client, act, signers))[0] as Sent
+    } catch (error) {
+      // Another signer may have been faster, with all of it or with a part.
+      const again = client.currentHeight().then(() => repaid(client, reversal, reason, keys))
+      found = await again.catch(() => Promise.reject(error))
+      if (!found.completion && !(hasCode(error, 'REFUND_STALE') && rivals < RIVALS_MAX)) throw error
+    }
   }
 }
 
@@ -102,7 +117,22 @@ async function repaid(
     found.number++
   }
   for (const key of ofAuthority) if (!found.completion) await countIfUsed(key)
-  return found
+  if (found.completion || (await client.status()).protocol < REFUNDS_FROM) return found
+  return withRefunds(client, reversal, found)
+}
+
+/** Counts the refunds with the term `repays`. Their limit is what the others have left. */
+async function withRefunds(client: Reads, { id, receiver }: Reversal, found: Repaid): Promise<Repaid> {
+  const query = { public_key: receiver }
+  const { number, total, last } = await client.get<Api['Refunds']>(route`transactions/${id}/refunds`, query)
+  const [left, limit] = [found.left - BigInt(total), String(found.left)]
+  if (left > 0n) return { ...found, left, repays: { payment: id, number: number + 1, total: limit, limit } }
+  const path = route`transactions/${String(last)}`
+  const answer = await client.http.read(path, {})
+  const refund = await transactionIn(client, path, answer)
+  if (refund.terms.repays?.payment !== id || refund.terms.repays.total !== String(total))
+    throw new InvalidAnswer(`${answer.url} does not show the last refund of ${id}`)
+  return { ...found, left, completion: { ...sentOf(answer.json(), refund), resubmitted: true } }
 }
 
 async function reversalOf(client: Reads, id: string, signer: PublicKey, owner?: PublicKey): Promise<Reversal> {
@@ -120,7 +150,7 @@ async function reversalOf(client: Reads, id: string, signer: PublicKey, owner?: 
     throw notReversible(id, 'it has several receivers: one of them signs, or the authority names owner')
   const receiver = owner ?? (receivers.includes(signer) ? signer : first)
   if (!receivers.includes(receiver)) throw notReversible(id, `${receiver} has received nothing in it`)
-  return { asset, receiver, returned: { to: payer, amount: sum(paid.filter((it) => it.to === receiver)) } }
+  return { id, asset, receiver, returned: { to: payer, amount: sum(paid.filter((it) => it.to === receiver)) } }
 }
 
 /** The owner of its inputs. For the claim of an escrow it is the sender. */
@@ -155,7 +185,7 @@ async function keysEver(client: Reads, { class: first, rules }: Standing): Promi
 
 /** A receiver could use an idempotency key for something else, so only the shares that reach the payer count. */
 function paidBack({ asset, fields, terms }: Signed, reversal: Reversal): bigint {
-  if (asset !== reversal.asset || terms.retire !== undefined || terms.move) return 0n
+  if (asset !== reversal.asset || terms.retire !== undefined || terms.move || terms.repays) return 0n
   return sum(sharesOf(fields).filter((share) => uriOf(share.to) === uriOf(reversal.returned.to)))
 }
 

@@ -288,7 +288,7 @@ export class Wallet {
     return this.client.sendGroup((await group.sign(this.#signers[0])).signed())
   }
 
-  async #pay(transfer: Transfer, terms: Pick<Terms, 'move' | 'reverses'>): Promise<Sent> {
+  async #pay(transfer: Transfer, terms: Pick<Terms, 'move' | 'reverses' | 'repays'>): Promise<Sent> {
     const payment = await Payment.of(this.client, transfer, this.#keys, {
       isDistinct: true,
       terms,

@@ -364,7 +364,7 @@ test('the receiver and the authority reverse once at the same moment', async () 
   const { id } = await wallet.transfer({ asset, to: receiver.publicKey, amount: 30n })
   const [first, second] = await Promise.all([receiver, regulator].map((it) => it.reverse(id)))
   assert.equal(first.id, second.id)
-  assert.equal((await client.transaction(first.id)).terms.reverses, id)
+  assert.equal((await client.transaction(first.id)).terms.repays.payment, id)
   assert.equal(await client.balance(wallet.publicKey, asset), 40n)
 })
 

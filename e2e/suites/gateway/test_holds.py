@@ -1,6 +1,7 @@
 """What becomes of holds, and refunds in parts."""
 
 import json
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -147,8 +148,8 @@ class Holds(Case):
         self.assertEqual([part.status for part in parts], [200, 200])
         self.assert_balances("94.00", "106.00")
         too_much = self.refund(paid, amount="6.01")
-        self.assertEqual(too_much.problem, (409, "NOT_POSSIBLE", "amount"))
-        self.assertIn("6.00 of its 10.00 is left", too_much.json["detail"])
+        self.assertEqual(too_much.problem, (409, "REFUND_TOO_LARGE", "amount"))
+        self.assertIn("6.00 of the 10.00", too_much.json["detail"])
         rest = self.refund(paid)
         self.assertEqual(self.api.get(f"transactions/{rest.json['transaction_id']}")["metadata"], {"reverses": paid})
         for key in (None, "again"):
@@ -187,6 +188,48 @@ class Holds(Case):
         self.assertEqual(sorted(answer.status for answer in answers), [200] * 3 + [409] * 3)
         self.assertEqual(len({answer.text for answer in answers if answer.status == 200}), 3)
         self.assert_balances("99.00", "101.00")
+
+    def test_the_losers_among_refunds_with_own_keys_are_too_large(self) -> None:
+        def refund(paid: str, at: int) -> Answer:
+            amount = {"amount": "4"} if at else {}
+            return self.refund(paid, f"{paid} {at}", [self.api, self.replica][at % 2], **amount)
+
+        for paid in [self.pay("10") for _ in range(4)]:
+            with ThreadPoolExecutor(3) as pool:
+                answers = list(pool.map(refund, [paid] * 3, range(3)))
+            self.assertLessEqual({answer.json.get("code") for answer in answers}, {None, "REFUND_TOO_LARGE"})
+        self.assert_balances("100.00", "100.00")
+
+    def test_a_part_and_the_authority_at_once_return_exactly_the_payment(self) -> None:
+        for delay_s in (0, 0.01, 0.02, 0.04):
+            paid = self.pay("10")
+            with ThreadPoolExecutor(1) as pool:
+                reversal = pool.submit(self.command, "bank", "asset", "reverse", paid)
+                time.sleep(delay_s)
+                self.refund(paid, amount="4")
+                reversal.result()
+            self.assert_balances("100.00", "100.00")
+
+    def test_only_a_real_refund_names_its_payment_in_a_statement(self) -> None:
+        paid = self.pay("10")
+        posing = {"asset": self.asset, "from": "shop", "to": "guest", "amount": "4", "metadata": {"reverses": paid}}
+        self.api.post("transfers", posing)
+        real = self.refund(paid, amount="4").json["transaction_id"]
+        for account in ("guest", "shop"):
+            rows = self.api.get(f"accounts/{account}/statement?asset={self.asset}")["items"]
+            self.assertEqual(
+                {row["transaction_id"]: row["refund_of"] for row in rows if "refund_of" in row}, {real: paid}
+            )
+        self.assertNotIn("group", request(self.port, "GET", f"/api/v2/transactions/{real}").text)
+
+    def test_a_payer_that_must_sign_is_a_cosigner_of_its_refund(self) -> None:
+        self.api.post("classes", {"name": "deed", "administrator": "guest", "receivers": "signing"})
+        self.asset = self.api.create("guest", "10", **{"class": "deed"})
+        paid = self.api.post(f"holds/{self.hold()}/capture", {"by": "shop"})["transaction_id"]
+        self.assertEqual(self.refund(paid, amount="4").problem[1], "CLASS_RECEIVER")
+        first, again = (self.refund(paid, "part", amount="4", cosigners=["guest"]) for _ in range(2))
+        self.assertEqual((first.status, again.text), (200, first.text))
+        self.assert_balances("4", "6")
 
     def test_refunds_in_a_list_are_repeated_as_they_were_made(self) -> None:
         for is_atomic in (True, False):

@@ -139,10 +139,15 @@ class Offers(unittest.TestCase):
         short = self.sellers.ask("POST", "offers", self.request(amount="5000"))
         self.assertEqual(short.problem, (409, "INSUFFICIENT_FUNDS", "asks[0].amount"))
         self.assertNotIn("100", short.json["detail"])
+
+    def test_an_offered_refund_does_not_follow_another(self) -> None:
+        self.fund(self.buyer)
         paid = self.sellers.post("transfers", {"asset": self.gold, "from": self.seller, "to": "agent", "amount": "2"})
-        refund = {"reverse": {"transaction_id": paid["transaction_id"], "by": "agent", "amount": "1"}}
-        answer = self.sellers.ask("POST", "offers", self.request() | {"writes": [refund]})
-        self.assertEqual(answer.problem, (409, "NOT_POSSIBLE", "writes"))
+        self.sellers.post("transfers", {"asset": self.gold, "from": self.seller, "to": "agent", "amount": "2"})
+        refund = {"transaction_id": paid["transaction_id"], "by": "agent", "amount": "2"}
+        offer = self.sellers.post("offers", self.request() | {"writes": [{"reverse": refund}]})["offer"]
+        self.sellers.post("reversals", refund)
+        self.assertIn(self.countersign(offer).status, (400, 409))
 
     def test_repeated_offers_are_one_deal(self) -> None:
         self.fund(self.buyer)

@@ -57,7 +57,27 @@ class Released(unittest.TestCase):
 
     def test_its_payment_is_refunded_only_up_to_the_rest(self) -> None:
         refund = {"transaction_id": self.stored["lots"]["sale"], "by": "guests:4", "amount": "6"}
-        self.assertEqual(self.api.ask("POST", "reversals", refund).json["code"], "NOT_POSSIBLE")
+        self.assertEqual(self.api.ask("POST", "reversals", refund).json["code"], "REFUND_TOO_LARGE")
+
+
+class Refunds(unittest.TestCase):
+    def test_refunds_before_and_after_the_upgrade_add_up_to_the_payment(self) -> None:
+        """The release has refunded 3 of 8."""
+        stack = self.enterContext(ExitStack())
+        folder = start_released(stack, "708d28ec", 21484)
+        sale = json.loads((folder / "expected.json").read_text())["gateway"]["lots"]["sale"]
+        api = Caller(Replica(stack, declare_open(folder / "gateway/gateway.toml"), BASE_PORT + 50, URL).port)
+
+        def refund(amount: str, key: str) -> Json:
+            return api.ask("POST", "reversals", {"transaction_id": sale, "by": "guests:4", "amount": amount}, key).json
+
+        earlier = refund("1", "on protocol 6")
+        upgrade(folder)
+        self.assertEqual(refund("1", "on protocol 6"), earlier)
+        codes = [refund(amount, str(at)).get("code") for at, amount in enumerate("53211")]
+        self.assertEqual(codes, ["REFUND_TOO_LARGE", None, "REFUND_TOO_LARGE", None, "REFUND_TOO_LARGE"])
+        rows = api.get("accounts/guests:4/statement")["items"]
+        self.assertEqual([float(row["amount"]) for row in rows if row.get("refund_of") == sale], [-3, -1])
 
 
 class OldProtocol(unittest.TestCase):

@@ -77,6 +77,7 @@ bugs! {
     observer_never_catches_up: ObserverNeverCatchesUp, ["Observer"] => "observer denies",
     carrier_never_settles: CarrierNeverSettles, ["Link"] => "moves are open",
     // The tree of blocks.
+    refund_beyond_limit: RefundBeyondLimit, ["Register"] => "too large a refund",
     block_tree_has_wrong_leaves: BlockTreeHasWrongLeaves, ["Register", "RestoreOne|RestoreAll"] => "extends a digest",
     // Readers beside a liar.
     signer_believes_marks: SignerBelievesMarks, ["FalseMark", "!Pruning"] => "false absence",

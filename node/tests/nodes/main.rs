@@ -47,6 +47,7 @@ mod plan;
 mod probes;
 mod procedures;
 mod promises;
+mod refunds;
 mod register;
 mod remedies;
 #[path = "../processes/secrets.rs"]

@@ -9,6 +9,7 @@ use crate::{
     clients::{Application, Record, SUPPLY, key, until_known},
     ledger::{Ledger, client_of},
     node::Node,
+    refunds,
     story::{tell, until},
 };
 
@@ -32,6 +33,8 @@ pub(crate) struct Register {
     expired: TransactionId,
     /// A permit that is never frozen.
     restricted: TransactionId,
+    /// A payment in that permit, of which a part is refunded.
+    sale: TransactionId,
 }
 
 fn car(revision: u32) -> serde_json::Value {
@@ -59,11 +62,13 @@ impl Register {
             let asset = Create::new(json!({ "until": until })).class("permit");
             create(asset.to(key(OWNER).public(), SUPPLY), until)
         };
+        let restricted = permit("2998-01-01");
         let register = Self {
             car: create(Create::new(car(1)).class("car"), "car"),
             permit: permit("2999-01-01"),
             expired: permit("2000-01-01"),
-            restricted: permit("2998-01-01"),
+            restricted,
+            sale: refunds::refund_a_part(client, restricted, &key(OWNER), key(BUYER)),
         };
         register.appoint_editor(ledger);
         register
@@ -136,6 +141,7 @@ impl Register {
         assert!(is_refused_as(&expired, &ErrorCode::AssetExpired), "{name}: {expired:?}");
         let paid = until_known("a stranger is refused", || pay(&client, self.restricted, STRANGER));
         assert!(is_refused_as(&paid, &ErrorCode::ClassReceiver), "{name}: {paid:?}");
+        refunds::check_limit(&client, self.restricted, self.sale, [&key(OWNER), &key(BUYER)]);
         let holder = until(30, "a node has the admissions", || {
             client.admissions("holder", &key(BUYER).public()).map_err(read)
         });

@@ -375,13 +375,15 @@ fn opened_whole(commit: &str, protocol: u16) -> (Federation, Shell) {
     (federation, shell)
 }
 
-/// `e2e/suites/gateway/test_released.py` repeats the requests to its gateway.
+/// `e2e/suites/gateway/test_released.py` repeats the requests to its gateway, and refunds the rest of its sale.
 #[test]
-fn protocol_6_opens_whole_gives_its_answers_and_goes_on() {
+fn protocol_6_opens_whole_gives_its_answers_and_upgrades() {
     let (federation, shell) = opened_whole("708d28ec", 6);
     wages_stay_paid(&shell);
     shell.key("writer.key");
     takes_a_write(&shell);
+    upgrade(&federation, &shell, NEWEST);
+    wages_stay_paid(&shell);
     federation.each_commits();
     backup_continues(&shell, federation.nodes[0].admin);
     federation.nothing_alarming();

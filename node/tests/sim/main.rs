@@ -32,6 +32,7 @@ mod planted_bugs;
 mod proposals;
 mod receivers;
 mod recovery;
+mod refunds;
 mod registers;
 mod roster;
 mod terms;
@@ -114,6 +115,7 @@ fn asked(name: &str) -> Option<u64> {
 fn every_seed_is_safe_and_finally_live() {
     if let Some(seed) = asked("CAIRN_SIM_SEED") {
         match seed {
+            refunds::REFUNDS.. => println!("{:?}", refunds::run(seed)),
             receivers::RECEIVERS.. => println!("{:?}", receivers::run(seed)),
             registers::REGISTERS.. => println!("{:?}", registers::run(seed)),
             moves::MOVES.. => println!("{:?}", moves::run(seed)),

@@ -56,7 +56,8 @@ class Act:
     amount: int | None = None
     spend: OutputReference | None = None
     idempotency_key: str | None = None
-    reverses: str | None = None
+    # The term by which it pays a payment back.
+    refund: Json | None = None
     allows_everything: bool = False
 
     @property
@@ -230,8 +231,7 @@ def _next(session: Session, act: Act, signers: Sequence[str]) -> Flow[Prepared |
         terms |= {"retire": 0} | (revision_terms(now) if now["rules"].get("records") else {})
     if act.idempotency_key is not None:
         terms["idempotency"] = {"key": key_of(act.idempotency_key), "payer": signers[0]}
-    if act.reverses:
-        terms["reverses"] = act.reverses
+    terms |= act.refund or {}
     inputs = [Unspent(it.output, all_of(sorted(set(signers))), it.amount) for it in spent]
     shares = [Share(act.to or former, amount), *change(spent, amount)]
     return Prepared.transfer(act.asset, {"reason": act.reason, TERMS: terms}, inputs, shares)

@@ -230,6 +230,7 @@ class Movement(TypedDict):
     move: NotRequired[Json | None]
     decimals: NotRequired[int]
     authority: NotRequired[Json | None]
+    refund_of: NotRequired[str]
 
 
 class AccountStatement(TypedDict):

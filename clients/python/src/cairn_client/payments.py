@@ -363,7 +363,7 @@ def payment_of(
     is_keyed: bool = True,
     conceals: bool = False,
     lock: Json | None = None,
-    reverses: str | None = None,
+    refund: Json | None = None,
 ) -> Flow[_Payment]:
     own_metadata(transfer.merge_metadata)
     transfer = yield from transfer_in_shares(session, transfer.asset, transfer)
@@ -372,9 +372,7 @@ def payment_of(
         transfer = with_key(transfer)
     shares, terms = shares_of(transfer, keys[0])
     owners = [it.condition for it in shares]
-    metadata = yield from metadata_of(
-        session, transfer, keys[0], terms | {"move": lock, "reverses": reverses}
-    )
+    metadata = yield from metadata_of(session, transfer, keys[0], terms | {"move": lock} | (refund or {}))
     if transfer.everything_to:
         owners = [checked_condition(transfer.everything_to)]
         if transfer.idempotency_key:

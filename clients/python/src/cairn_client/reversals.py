@@ -15,14 +15,18 @@ from .idempotency import use_of
 from .keys import Signer
 from .payments import Transfer, payment_of
 from .response import answer_of
-from .sending import Sent
+from .sending import Sent, committed
 from .session import Session
 from .standing import standing
 from .terms import key_of, own_metadata
 from .transaction import Parsed, Share
 
-# The length of the receiver's series of idempotency keys for a payment. Each refund of a part has used one.
+# The length of the receiver's series of idempotency keys for a payment. Before protocol 7 each part has used one.
 _KEYS = 101
+# The earliest protocol with the term `repays`.
+_REFUNDS_FROM = 7
+# A reversal gives up after so many other refunds have come first.
+_RIVALS_MAX = 20
 
 
 @dataclass(frozen=True)
@@ -51,6 +55,8 @@ class _Repaid:
     completion: Sent | None = None
     # The number of the receiver's first unused idempotency key.
     number: int = 1
+    # The term `repays` that pays back all that is left. It needs protocol 7.
+    repays: Json | None = None
 
 
 def reverse(
@@ -83,20 +89,26 @@ def reverse(
         return repaid.completion
     if own and key.public != reversal.receiver:
         raise ValueError("the reversal by an authority has only its reason: leave out `metadata`")
-    try:
-        return (yield from _repay(session, reversal, repaid, [key, *more], own))
-    except (Rejected, PaymentError):
-        # Another signer may have been faster.
-        yield from session.current_height()
-        if earlier := (yield from _repaid(session, reversal, keys_ever)).completion:
-            return earlier
-        raise
+    rivals = 0
+    while True:
+        try:
+            return (yield from _repay(session, reversal, repaid, [key, *more], own))
+        except (Rejected, PaymentError) as error:
+            # Another signer may have been faster, with all of it or with a part.
+            yield from session.current_height()
+            repaid = yield from _repaid(session, reversal, keys_ever)
+            if repaid.completion:
+                return repaid.completion
+            rivals += 1
+            if error.code != "REFUND_STALE" or rivals > _RIVALS_MAX:
+                raise
 
 
 def _repay(
     session: Session, reversal: _Reversal, repaid: _Repaid, keys: Sequence[Signer], metadata: Json
 ) -> Flow[Sent]:
     id, asset, (payer, _) = reversal.payment.id, reversal.payment.asset, reversal.returned
+    term: Json = {"repays": repaid.repays} if repaid.repays else {"reverses": id}
     if keys[0].public != reversal.receiver:
         act = Act(
             asset,
@@ -105,14 +117,14 @@ def _repay(
             reversal.text,
             amount=repaid.left,
             idempotency_key=reversal.key_of_authority,
-            reverses=id,
+            refund=term,
         )
         return (yield from perform(session, act, keys))[0]
 
     def pay(metadata: Json) -> Flow[Sent]:
         name = reversal.key_of_receiver(repaid.number)
         back = Transfer(asset, to=[Share(payer, repaid.left)], metadata=metadata, idempotency_key=name)
-        payment = yield from payment_of(session, back, [it.public for it in keys], keys[0], reverses=id)
+        payment = yield from payment_of(session, back, [it.public for it in keys], keys[0], refund=term)
         return (yield from payment.pay(keys))
 
     try:
@@ -194,7 +206,7 @@ def _repaid(session: Session, reversal: _Reversal, authority: Sequence[str]) -> 
         if not use:
             return False
         made, sent = use
-        if made.asset == reversal.payment.asset and not made.terms.keys() & {"retire", "move"}:
+        if made.asset == reversal.payment.asset and not made.terms.keys() & {"retire", "move", "repays"}:
             repaid.left -= sum(amount for owner, amount in made.outputs if owner == payer)
             repaid.completion = sent if repaid.left <= 0 else None
         return True
@@ -206,7 +218,34 @@ def _repaid(session: Session, reversal: _Reversal, authority: Sequence[str]) -> 
     for signer in authority:
         if not repaid.completion:
             yield from count(signer, reversal.key_of_authority)
+    if not repaid.completion:
+        yield from _add_refunds(session, reversal, repaid)
     return repaid
+
+
+def _add_refunds(session: Session, reversal: _Reversal, repaid: _Repaid) -> Flow[None]:
+    """Count the refunds with the term `repays`. Their limit is what the others have left."""
+    id, limit = reversal.payment.id, repaid.left
+    with answer_of(session.url):
+        if int((yield from session.read("status"))["protocol"]) < _REFUNDS_FROM:
+            return
+        refunds = yield from session.read(f"transactions/{id}/refunds", public_key=reversal.receiver)
+        total = int(refunds["total"])
+        repaid.left = limit - total
+        repaid.repays = {
+            "payment": id,
+            "number": refunds["number"] + 1,
+            "total": str(limit),
+            "limit": str(limit),
+        }
+        if repaid.left > 0:
+            return
+        path = f"transactions/{refunds['last']}"
+        report = yield from session.read(path)
+        last = yield from reads.transaction_in(session, path, report)
+        if (last.terms["repays"]["payment"], last.terms["repays"]["total"]) != (id, str(total)):
+            raise ValueError(f"{last.id} is not the last refund of {id}")
+        repaid.completion = committed(report | {"resubmitted": True}, last)
 
 
 def _not_reversible(payment: str, why: str) -> PaymentError:
