@@ -3,6 +3,8 @@
 //!
 //! A write blocks here only in its turn, so the directory takes none of the calls' threads.
 
+mod for_feed;
+
 use std::{
     collections::HashMap,
     fmt,

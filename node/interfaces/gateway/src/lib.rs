@@ -18,7 +18,7 @@
 //!
 //! `routes` lists every route with its schemas, and `openapi` writes the document from that list. `ledger` hides the
 //! shards, and `assets` resolves the names of assets. `config` reads `gateway.toml`, and `process` opens the ports and
-//! stops them.
+//! stops them. `feed` keeps an index of the movements of all accounts, from the first request for them on.
 
 mod accounts;
 mod assets;
@@ -26,6 +26,7 @@ mod browsers;
 mod call;
 mod config;
 mod directory;
+mod feed;
 mod grants;
 mod handlers;
 mod keys;

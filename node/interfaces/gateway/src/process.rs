@@ -38,6 +38,7 @@ use crate::{
     Config, LOG_TARGET,
     assets::KnownAssets,
     directory::Directory,
+    feed::Feed,
     grants::warn_of_unmatched,
     ledger::{Ledger, NEEDS_LIST},
     recipients::KnownKeys,
@@ -124,6 +125,7 @@ impl Gateway {
             known_assets: KnownAssets::default(),
             known_keys: KnownKeys::default(),
             logs_names,
+            feed: Feed::default(),
             guard,
             warnings: Warnings::default(),
             metrics,
@@ -167,6 +169,8 @@ impl Gateway {
         });
         let watched = Arc::clone(&health);
         thread::Builder::new().name("ledger".to_owned()).spawn(move || watched.watch_ledger())?;
+        let shared = Arc::clone(&service);
+        thread::Builder::new().name("feed".to_owned()).spawn(move || shared.feed.serve(&shared))?;
         let served = runtime.block_on(async {
             let mut signalled = signal()?;
             // The admin port stays open until the process ends.
@@ -189,6 +193,7 @@ impl Gateway {
             Ok(())
         });
         runtime.shutdown_background();
+        service.feed.remove_files();
         served
     }
 }

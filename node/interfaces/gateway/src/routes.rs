@@ -9,6 +9,7 @@ mod events;
 mod holds;
 mod keys;
 mod lists;
+mod movements;
 mod offers;
 mod payments;
 mod records;
@@ -97,6 +98,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Route> {
     let subjects = [
         classes::ROUTES, creations::ROUTES, payments::ROUTES, holds::ROUTES, records::ROUTES, authority::ROUTES,
         lists::ROUTES, events::ROUTES, offers::ROUTES, keys::ROUTES, accounts::ROUTES, assets::ROUTES, transactions::ROUTES,
+        movements::ROUTES,
     ];
     subjects.into_iter().flatten()
 }

@@ -27,6 +27,7 @@ use crate::{
     assets::KnownAssets,
     browsers, call,
     directory::Directory,
+    feed::Feed,
     grants::Grant,
     keys::IDEMPOTENCY_KEY,
     ledger::Ledger,
@@ -63,6 +64,7 @@ pub(crate) struct Service {
     /// Whether the log has the names of accounts in place of their addresses.
     pub(crate) logs_names: bool,
     pub(crate) directory: Directory,
+    pub(crate) feed: Feed,
     pub(crate) guard: Guard,
     pub(crate) warnings: Warnings,
     pub(crate) metrics: Arc<Metrics>,

@@ -41,6 +41,9 @@ pub enum SinkCommand<C: Args> {
     Webhook {
         #[command(flatten)]
         settings: Box<webhook::Settings>,
+        /// Send the movements of the gateway at --url instead, selected by a query such as prefix=customers:
+        #[arg(long, value_name = "QUERY", num_args = 0..=1, default_missing_value = "", conflicts_with = "genesis")]
+        movements: Option<String>,
         #[command(flatten)]
         flags: RunFlags<C>,
     },

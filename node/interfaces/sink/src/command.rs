@@ -16,6 +16,7 @@ use tokio::{
 
 use crate::{
     LIBRARY_LEVELS, LedgerFlags, RunFlags, SinkCommand,
+    events::webhook,
     port::Port,
     supervisor::{Sink, retry},
 };
@@ -72,7 +73,14 @@ impl<C: Args> SinkCommand<C> {
                 ([Sink::Postgres(settings)].into_iter().chain(resolver).collect(), flags)
             }
             Self::Resolve { settings, flags } => (vec![Sink::Resolve(settings)], flags),
-            Self::Webhook { settings, flags } => (vec![Sink::Webhook(settings)], flags),
+            Self::Webhook { settings, movements: None, flags } => {
+                (vec![Sink::Webhook(settings)], flags)
+            }
+            Self::Webhook { settings, movements: Some(query), flags } => {
+                let ended =
+                    send_movements(*settings, &query, &flags, access(&flags.ledger)?, &stop).await;
+                return unless_signalled(ended, flags.once);
+            }
             Self::Nats { settings, flags } => (vec![Sink::Nats(settings)], flags),
             Self::Check { mut settings, ledger } => {
                 let access = access(&ledger)?;
@@ -89,13 +97,46 @@ impl<C: Args> SinkCommand<C> {
                 });
             }
         };
-        match run_sinks(sinks, &flags, access(&flags.ledger)?, &stop).await {
-            Err(Failure { code: ExitCode::Interrupted, .. }) if !flags.once => {
-                Ok(SinkReport::default())
-            }
-            ended => ended,
-        }
+        unless_signalled(run_sinks(sinks, &flags, access(&flags.ledger)?, &stop).await, flags.once)
     }
+}
+
+/// A signal is the usual end of a sink that runs for ever.
+fn unless_signalled(ended: Result<SinkReport, Failure>, once: bool) -> Result<SinkReport, Failure> {
+    match ended {
+        Err(Failure { code: ExitCode::Interrupted, .. }) if !once => Ok(SinkReport::default()),
+        ended => ended,
+    }
+}
+
+async fn send_movements<C: Args>(
+    mut settings: webhook::Settings,
+    query: &str,
+    flags: &RunFlags<C>,
+    access: LedgerAccess,
+    stop: &Stop,
+) -> Result<SinkReport, Failure> {
+    settings.plaintext |= access.remotes.api_keys.plaintext;
+    let metrics = Arc::new(Metrics::new());
+    let reporter = Reporter::new(flags.name.as_deref().unwrap_or("webhook"), Arc::clone(&metrics));
+    if let Some(address) = flags.listen {
+        Port { reporters: vec![reporter.clone()], metrics }.open(address, stop.clone()).await?;
+    }
+    let movements = webhook::Movements {
+        settings: &settings,
+        query,
+        gateways: access.remotes.transports()?,
+        reporter: &reporter,
+        once: flags.once,
+        rewind: flags.rewind,
+    };
+    unless_stopped(stop, movements.run()).await?;
+    let (name, delivered) = (reporter.name(), reporter.total_delivered());
+    Ok(SinkReport {
+        text: format!("{name} has caught up; this run delivered {delivered}"),
+        json: Some(json!({ "sink": name, "delivered": delivered })),
+        objection: None,
+    })
 }
 
 async fn run_sinks<C: Args>(

@@ -22,15 +22,18 @@ use crate::{
     objects::{
         container_port, customize, hosts_of,
         parts::{
-            config_map_volume, default, only_key, read_only_mount, references, secret_volume,
-            selector, string_map, strings, to_json, unless_empty, variable, variant_name,
-            with_annotations, with_labels,
+            config_map_volume, default, empty_volume, mount, only_key, read_only_mount, references,
+            secret_volume, selector, string_map, strings, to_json, unless_empty, variable,
+            variant_name, with_annotations, with_labels,
         },
         pod_security, probe, restricted_container,
     },
 };
 
 pub(crate) const CONTAINER: &str = "gateway";
+
+/// The directory for the index of the feed, which each pod builds anew.
+const SCRATCH: &str = "/var/cache/cairn-gateway";
 
 /// The pod serves until Kubernetes has taken it out of the Service.
 const PAUSE_SECONDS: i64 = 5;
@@ -129,6 +132,7 @@ fn variables(gateway: &Gateway<'_>) -> Vec<EnvVar> {
         vec![variable("CAIRN_LOG_FORMAT", "json"), variable("CAIRN_URL", &gateway.connection.urls)];
     // An image of 0.4.0, which a held ledger runs, keeps names only with it.
     variables.push(variable("CAIRN_GATEWAY_KEEP_NAMES", "true"));
+    variables.push(variable("TMPDIR", SCRATCH));
     if access.ca_secret.is_some() {
         variables.push(variable("CAIRN_CA", &format!("{FOLDER}-ca/ca.crt")));
     } else if gateway.ca_bundle().is_some() {
@@ -169,5 +173,10 @@ fn volumes(gateway: &Gateway<'_>) -> Vec<(VolumeMount, Volume)> {
         (read_only_mount(&volume.name, &format!("{FOLDER}-{}", volume.name)), volume)
     });
     let config = config_map_volume("config", &name.gateway_server(), None);
-    [(read_only_mount("config", FOLDER), config)].into_iter().chain(mounted).collect()
+    let scratch = (mount("scratch", SCRATCH), empty_volume("scratch", None));
+    [(read_only_mount("config", FOLDER), config)]
+        .into_iter()
+        .chain(mounted)
+        .chain([scratch])
+        .collect()
 }

@@ -135,6 +135,7 @@ async fn run_handler(api: Arc<Api>, read: BulkRead) -> Result<Response, ApiError
         ["v2", "accounts", key, "balances"] => {
             accounts::get_balances(&api, key, &uri, Duration::ZERO).await?
         }
+        ["v2", "accounts", key, "statement"] => accounts::statement(api, segment(key), uri).await,
         ["v2", "assets", id] if id != "count" => assets::one(api, segment(id), uri).await,
         ["v2", "assets", id, "standing"] => standing::of_asset(api, segment(id), uri).await,
         ["v2", "assets", id, "descendants"] => lineage::descendants(api, segment(id), uri).await,

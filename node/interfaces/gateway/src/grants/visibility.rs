@@ -14,6 +14,15 @@ impl Call<'_> {
         self.own_grants().is_none_or(|mut grants| grants.any(shows_all))
     }
 
+    /// The names and prefixes of the grants that permit the request. The empty prefix stands for all accounts.
+    pub(crate) fn permitted_accounts(&self) -> Vec<&str> {
+        let Some(grants) = self.own_grants() else { return vec![""] };
+        let grants = grants.filter(|grant| {
+            grant.has(self.route.action) && self.mentions.iter().all(|it| grant.permits(it))
+        });
+        grants.flat_map(|grant| &grant.accounts).map(|it| it.trim_end_matches('*')).collect()
+    }
+
     /// Whether its credential may read one of these keys as an account.
     pub(crate) fn sees_any(&self, keys: &[PublicKey]) -> Result<bool, Rejection> {
         if self.sees_all() {

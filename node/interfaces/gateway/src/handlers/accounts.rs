@@ -1,6 +1,7 @@
 //! Reads of accounts, and their names.
 
 mod moment;
+pub(crate) mod movements;
 mod sums;
 
 use cairn_client::{

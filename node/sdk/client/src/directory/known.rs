@@ -15,7 +15,7 @@ const ENTRIES_MAX: usize = 200_000;
 const PAGES_MAX: usize = 250;
 
 /// The size of the first page of new entries. Mostly there is none.
-const NEWEST: u64 = 8;
+pub(super) const NEWEST: u64 = 8;
 
 /// The entries that were read. They may be erased since, and a recovery makes them void.
 #[derive(Debug, Default)]

@@ -1,13 +1,13 @@
 //! Lists the names of a directory, the oldest first: from the `known` entries, or else by reading one page at a time.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, ops::RangeInclusive, str::FromStr};
 
 use super::{
     Directory, KeyOf,
-    known::{Entry, KnownEntries},
+    known::{Entry, KnownEntries, NEWEST},
     outputs_of,
 };
-use crate::{Client, Height, PublicKey, Result, TransactionId};
+use crate::{Client, Error, Height, PublicKey, Result, TransactionId};
 
 /// The entries of one request.
 pub(super) const PAGE_SIZE: u64 = 1000;
@@ -23,7 +23,10 @@ pub struct ListedName {
     pub name: String,
     /// The key of its account.
     pub key: PublicKey,
-    entry: TransactionId,
+    /// The transaction that keeps it.
+    pub entry: TransactionId,
+    /// The height of that transaction.
+    pub height: Height,
 }
 
 /// A part of the list.
@@ -89,6 +92,32 @@ impl Directory {
         self.list_by_pages(client, from, &wanted, current)
     }
 
+    /// Visits the names that were kept at these heights and are not erased: a page at a time, the newest first.
+    pub fn visit_kept<E: From<Error>>(
+        &self,
+        client: &Client,
+        heights: RangeInclusive<Height>,
+        key_of: KeyOf<'_>,
+        visit: &mut dyn FnMut(Vec<ListedName>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        client.chain_for_terms()?;
+        let wanted = Wanted { limit: usize::MAX, height: *heights.end(), name: &|_| true, key_of };
+        let query = outputs_of(&self.keys.keeper.public()).sort("-height").page_size(NEWEST);
+        let mut pages = client.outputs(query).at_least(wanted.height);
+        while let Some(page) = pages.next().transpose()? {
+            let outputs = page.items.iter().filter(|it| heights.contains(&it.created.height));
+            let entries = Vec::from_iter(outputs.map(|output| self.entry_in(output)));
+            let mut names = Vec::new();
+            self.add_names(client, &entries, &wanted, &mut names)?;
+            visit(names)?;
+            if page.items.last().is_some_and(|it| it.created.height < *heights.start()) {
+                break;
+            }
+            pages.set_page_size(PAGE_SIZE);
+        }
+        Ok(())
+    }
+
     fn list_by_pages(
         &self,
         client: &Client,
@@ -140,7 +169,12 @@ impl Directory {
         let entries = entries.iter().take_while(|entry| entry.height <= wanted.height);
         let mut candidates = entries.filter_map(|entry| {
             let name = entry.name.as_deref().filter(|name| (wanted.name)(name))?;
-            Some(ListedName { name: name.to_owned(), key: (wanted.key_of)(name), entry: entry.id })
+            Some(ListedName {
+                name: name.to_owned(),
+                key: (wanted.key_of)(name),
+                entry: entry.id,
+                height: entry.height,
+            })
         });
         // The parts grow, so that many copies cost few requests.
         let mut size = wanted.limit.saturating_add(1);

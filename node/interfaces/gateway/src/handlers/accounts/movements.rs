@@ -1,0 +1,257 @@
+//! Pages of the feed. The index says which rows they have, and the ledger gives their names and metadata.
+
+mod sums;
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
+
+use cairn_api::pages::parse_moment;
+use cairn_client::{
+    ErrorCode, Parsed, PublicKey, ReaderKeys, TransactionId,
+    api::accounts::Amounts,
+    keys::{address_of, parse_key},
+};
+
+pub(crate) use self::sums::sums;
+use super::{Answer, PAGE_SIZE, is_final, limit, until_ms};
+use crate::{
+    accounts::check_name,
+    call::Call,
+    feed::{Facet, Found, Metadata, Selection, View, readers_in, transactions},
+    grants::{Mention, Role},
+    rejection::{ACCOUNT_UNKNOWN, LEDGER_UNAVAILABLE, Rejection},
+    reply::{Object, Reply},
+};
+
+/// The transactions of so many rows are in memory together.
+const ROWS_AT_ONCE: usize = 100;
+
+/// A page ends once its metadata has so many bytes.
+const PAGE_BYTES: usize = 1 << 20;
+
+type Names = HashMap<PublicKey, String>;
+
+pub(crate) fn list(call: &Call<'_>) -> Answer {
+    let limit = limit(call)?.unwrap_or(PAGE_SIZE);
+    let is_final = until_ms(call)?.map(|time_ms| is_final(call.ledger, time_ms)).transpose()?;
+    let (view, selection) = select(call)?;
+    let (mut cursor, restored) = match call.parameters.text("cursor") {
+        Some(text) => view.resume(text, call.ledger.all(), call.parameters.has("rewind"))?,
+        None => (view.start(), Vec::new()),
+    };
+    let has_unseen = has_unseen(call, &view, &selection)?;
+    let mut items = Vec::new();
+    let mut bytes = 0;
+    let mut has_ended = false;
+    while !has_ended && items.len() < limit && bytes < PAGE_BYTES && !call.end.has_come() {
+        let most = ROWS_AT_ONCE.min(limit - items.len());
+        let mut rows = Vec::new();
+        has_ended = view.walk(&selection, &mut cursor, &mut |found| {
+            let has_room = rows.len() < most;
+            rows.extend(has_room.then_some(found));
+            has_room
+        })?;
+        bytes += add_items(call, &rows, &mut items)?;
+    }
+    let mut page = Object::default()
+        .list("items", items)
+        .optional_text("next", (!has_ended).then(|| cursor.to_string()))
+        .text("cursor", &cursor)
+        .optional_json("final", is_final.map(|it| it.to_string()))
+        .flag("unseen", has_unseen);
+    if !restored.is_empty() {
+        let shown = restored.into_iter().map(|it| {
+            Object::default().optional_text("shard", it.shard).json("height", &it.height)
+        });
+        page = page.list("restored", shown.collect());
+    }
+    Ok(Reply::of(page))
+}
+
+/// The present feed, and the rows that the parameters and the grants select.
+fn select<'a>(call: &'a Call<'_>) -> Result<(Arc<View>, Selection<'a>), Rejection> {
+    let parameters = &call.parameters;
+    let since = parameters.text("since").map(|text| parse_moment("since", text, None));
+    let since_ms = since.transpose()?.map_or(0, |moment| moment.first_ms);
+    let until_ms = until_ms(call)?.unwrap_or(u64::MAX);
+    if since_ms > until_ms {
+        return Err(invalid("until", "must not be before `since`"));
+    }
+    let scopes = scopes(call)?;
+    let counterparty = counterparty(call)?;
+    let asset = parameters.has("asset").then(|| call.asset(parameters)).transpose()?;
+    let asset = asset.map(|(id, _)| id);
+    let facet = parameters.text("reference").map(Facet::Reference);
+    let facet = facet.or(counterparty.map(Facet::Counterparty)).or(asset.map(Facet::Asset));
+    let view = call.service.feed.current()?;
+    if let Some(name) = parameters.text("account")
+        && !view.has_account(&call.service.accounts.public_key(name))?
+    {
+        let why = "the feed has only opened accounts: open this one with POST /v1/accounts";
+        return Err(Rejection::own(ACCOUNT_UNKNOWN, why).in_field("account"));
+    }
+    let facet = facet.unwrap_or(Facet::All);
+    Ok((view, Selection { scopes, facet, asset, counterparty, since_ms, until_ms }))
+}
+
+/// The accounts of the credential's grants, as far as `account` or `prefix` has them.
+fn scopes<'a>(call: &'a Call<'_>) -> Result<Vec<&'a str>, Rejection> {
+    let is_prefix = |text: &str| text.strip_suffix(':').is_some_and(|it| check_name(it).is_ok());
+    let wanted = match (call.parameters.text("account"), call.parameters.text("prefix")) {
+        (Some(_), Some(_)) => return Err(invalid("prefix", "cannot be given with `account`")),
+        (_, Some(prefix)) if !is_prefix(prefix) => {
+            return Err(invalid("prefix", "must end with `:`, such as `customers:`"));
+        }
+        (account, prefix) => account.or(prefix).unwrap_or_default(),
+    };
+    let covers = |outer: &str, inner: &str| {
+        outer == inner || (outer.is_empty() || outer.ends_with(':')) && inner.starts_with(outer)
+    };
+    let mut shared = BTreeSet::new();
+    for granted in call.permitted_accounts() {
+        shared.extend(covers(granted, wanted).then_some(wanted));
+        shared.extend(covers(wanted, granted).then_some(granted));
+    }
+    if shared.is_empty() {
+        let why = "has none of the `accounts` of this credential's grant";
+        return Err(Rejection::at("prefix", ErrorCode::Forbidden, why));
+    }
+    // A prefix sorts directly before the names that it covers.
+    let mut scopes = Vec::from_iter(shared);
+    scopes.dedup_by(|inner, outer| covers(outer, inner));
+    Ok(scopes)
+}
+
+fn counterparty(call: &Call<'_>) -> Result<Option<PublicKey>, Rejection> {
+    const ADDRESS: &str = "counterparty_address";
+    match (call.parameters.text("counterparty"), call.parameters.text(ADDRESS)) {
+        (Some(_), Some(_)) => Err(invalid(ADDRESS, "cannot be given with `counterparty`")),
+        (Some(name), None) => Ok(Some(call.service.accounts.public_key(name))),
+        (None, address) => {
+            let key = address.map(parse_key).transpose();
+            key.map_err(|error| invalid(ADDRESS, &format!("is invalid: {error}")))
+        }
+    }
+}
+
+/// Whether a search by reference passes over sealed references that the credential may be unable to open.
+fn has_unseen(call: &Call<'_>, view: &View, selection: &Selection<'_>) -> Result<bool, Rejection> {
+    if !matches!(selection.facet, Facet::Reference(_)) {
+        return Ok(false);
+    }
+    let facet = if may_unseal(call, None, None) { Facet::Closed } else { Facet::Sealed };
+    let sealed = Selection { facet, ..selection.clone() };
+    Ok(!view.walk(&sealed, &mut view.start(), &mut |_| false)?)
+}
+
+/// Whether one grant has both accounts, and may open what is sealed for the reader. `None` stands for every account.
+fn may_unseal(call: &Call<'_>, account: Option<&str>, reader: Option<&str>) -> bool {
+    let mention = |role, name| Mention { field: String::new(), role, name };
+    let reader = mention(Role::Reader, reader);
+    let holder = account.map(|name| mention(Role::Holder, Some(name)));
+    call.authorize_also(&Vec::from_iter(holder.into_iter().chain([reader]))).is_ok()
+}
+
+/// Returns the size of their metadata.
+fn add_items(call: &Call<'_>, rows: &[Found], items: &mut Vec<Object>) -> Result<usize, Rejection> {
+    let mut read = HashMap::<TransactionId, Parsed>::new();
+    for (at, shard) in call.ledger.all().iter().enumerate() {
+        let of_shard = rows.iter().filter(|found| found.shard == at);
+        let ids = Vec::from_iter(of_shard.map(|found| found.row.transaction));
+        read.extend(transactions(shard, &ids)?);
+    }
+    let mut keys = Vec::from_iter(read.values().flat_map(readers_in));
+    for Found { row, .. } in rows {
+        keys.push(row.account);
+        keys.extend(&row.counterparties);
+    }
+    let names = call.service.directory.names(call, &keys)?;
+    let mut bytes = 0;
+    for found in rows {
+        let transaction = &read[&found.row.transaction];
+        let Some(account) = names.get(&found.row.account) else {
+            let why = "a validator lacks the name of an account, or it was erased just now: repeat the request";
+            return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
+        };
+        let metadata =
+            Metadata::opened(transaction, reader_keys(call, account, transaction, &names).as_ref());
+        // The ledger decides, because the reference may be erased by now, or sealed against this credential.
+        let wanted = call.parameters.text("reference");
+        if wanted.is_none() || wanted == metadata.reference.as_deref() {
+            bytes += metadata.json.as_ref().map_or(0, String::len);
+            let shard = call.ledger.all()[found.shard].shard_name().map(str::to_owned);
+            let shown = item(found, transaction, &names)
+                .optional_text("shard", shard)
+                .optional_text("reference", metadata.reference)
+                .optional_json("metadata", metadata.json)
+                .flag("erased", transaction.mark().is_some());
+            items.push(shown);
+        }
+    }
+    Ok(bytes)
+}
+
+/// The keys of the own readers of a transaction, as far as the credential may use them.
+fn reader_keys(
+    call: &Call<'_>,
+    account: &str,
+    transaction: &Parsed,
+    names: &Names,
+) -> Option<ReaderKeys> {
+    let mut keys = None;
+    for reader in readers_in(transaction).iter().filter_map(|key| names.get(key)) {
+        if may_unseal(call, Some(account), Some(reader)) {
+            keys.get_or_insert_with(ReaderKeys::default)
+                .extend(call.service.accounts.reader_keys(reader));
+        }
+    }
+    keys
+}
+
+fn item(Found { position, row, .. }: &Found, transaction: &Parsed, names: &Names) -> Object {
+    let Amounts { own, joint, escrow_in, escrow_out } = row.net;
+    let unless_zero = |shares: i128| (shares != 0).then(|| row.decimals.text(shares));
+    let hold = match transaction.inputs() {
+        _ if escrow_in > 0 || escrow_out > 0 => Some(row.transaction),
+        [only] if escrow_in < 0 || escrow_out < 0 => only.spends.map(|spent| spent.transaction),
+        _ => None,
+    };
+    // After a restore, the same transaction can be committed again, at a later time.
+    let id = format!(
+        "{:.16}{:016x}{:012x}{:04x}",
+        row.transaction.to_string(),
+        position.account,
+        position.time_ms,
+        position.part
+    );
+    Object::default()
+        .text("id", &id)
+        .time("time", position.time_ms)
+        .text("account", &names[&row.account])
+        .text("kind", &row.kind)
+        .text("amount", &row.decimals.text(own))
+        .optional_text("held", unless_zero(escrow_out))
+        .optional_text("incoming", unless_zero(escrow_in))
+        .optional_text("joint", unless_zero(joint))
+        .text("asset_id", &row.asset)
+        .list("counterparties", parties(&row.counterparties, names))
+        .text("transaction_id", &row.transaction)
+        .json("height", &row.height)
+        .optional_text("refund_of", row.refund_of.map(|id| id.to_string()))
+        .optional_text("hold_id", hold.map(|id| id.to_string()))
+}
+
+fn parties(keys: &[PublicKey], names: &Names) -> Vec<Object> {
+    let party = |key| {
+        Object::default()
+            .text("address", &address_of(key))
+            .optional_text("name", names.get(key).cloned())
+    };
+    keys.iter().map(party).collect()
+}
+
+fn invalid(parameter: &str, why: &str) -> Rejection {
+    Rejection::at(parameter, ErrorCode::ParamInvalid, why)
+}

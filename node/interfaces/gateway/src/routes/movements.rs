@@ -1,0 +1,90 @@
+//! The feed of movements, and its sums.
+
+use super::*;
+use crate::handlers::accounts::movements;
+
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/listMovements", path: "/v1/movements", summary: "What the grant's accounts have paid and received, the oldest first",
+        parameters: &[OF_ACCOUNT, PREFIX, OF_ASSET, COUNTERPARTY, COUNTERPARTY_ADDRESS, REFERENCE, SINCE, UNTIL, LIMIT, PLACE, REWIND],
+        answer: Object(&PAGE), handler: Direct(movements::list), ..GET },
+    Route { label: "gateway/sumMovements", path: "/v1/movements/sums", summary: "The sums of those movements, by counterparty and asset",
+        parameters: &[OF_ACCOUNT, PREFIX, OF_ASSET, COUNTERPARTY, COUNTERPARTY_ADDRESS, SINCE, UNTIL, LIMIT, CURSOR],
+        answer: Object(&SUM_PAGE), handler: Direct(movements::sums), ..GET },
+];
+
+const OF_ACCOUNT: Field = optional("account", Name(Holder), "Only the movements of this account");
+const PREFIX: Field =
+    optional("prefix", Text, "Only accounts with this prefix, which ends with `:`");
+const COUNTERPARTY: Field = optional(
+    "counterparty",
+    Name(Recipient),
+    "Only movements with this own account on the other side",
+);
+const COUNTERPARTY_ADDRESS: Field =
+    optional("counterparty_address", Text, "Only movements with this address on the other side");
+const REFERENCE: Field =
+    optional("reference", Text, "Only movements with exactly this `metadata.reference`");
+const PLACE: Field = optional("cursor", Text, "`cursor` or `next` of an earlier page, or `now`");
+const REWIND: Field = optional(
+    "rewind",
+    Word("Rewind", &["true"]),
+    "After `LEDGER_RESTORED`, goes on from the last block that the ledger has kept",
+);
+
+const COUNTERPARTIES: Field = required(
+    "counterparties",
+    List(&Object(&COUNTERPARTY_SHOWN)),
+    "The other side. It has several parties only if the ledger does not say what each has paid or got",
+);
+const SHARD: Field = optional("shard", Text, "The shard that `height` belongs to");
+
+#[rustfmt::skip]
+const COUNTERPARTY_SHOWN: Schema = Schema { name: "Counterparty", fields: &[
+    required("address", Text, "Its address"),
+    optional("name",    Text, "Its name, if it is an own account that a grant names"),
+]};
+
+#[rustfmt::skip]
+const MOVEMENT: Schema = Schema { name: "Movement", fields: &[
+    required("id",        Text,   "The same at every replica, and in every delivery"),
+    TIME,
+    required("account",   Text,   "The name of the account"),
+    required("kind",      Text,   "What it means for the account, as in a statement"),
+    required("amount",    Amount, "The change of what the account owns alone; negative for a payment"),
+    optional("held",      Amount, "The change of what it has put into holds"),
+    optional("incoming",  Amount, "The change of what holds have for it"),
+    optional("joint",     Amount, "The change of what it owns together with others"),
+    ASSET_ID, COUNTERPARTIES, TRANSACTION_ID, HEIGHT, SHARD,
+    optional("refund_of", Id,     "The payment that it pays back. Only a real refund has it"),
+    optional("hold_id",   Id,     "The hold that it begins or ends"),
+    optional("reference", Text,   "`metadata.reference`, unless it is sealed against this credential"),
+    SHOWN_METADATA, ERASED,
+]};
+
+#[rustfmt::skip]
+const RESTORED: Schema = Schema { name: "Restored", fields: &[
+    SHARD,
+    required("height", NUMBER, "The last block that was kept. Earlier pages' movements of later blocks are void"),
+]};
+
+#[rustfmt::skip]
+const PAGE: Schema = Schema { name: "MovementPage", fields: &[
+    items(List(&Object(&MOVEMENT))), NEXT,
+    required("cursor",   Text,    "The place after this page. Keep it, and ask with it later for new movements"),
+    optional("final",    Boolean, "With `until`: false while the period can still get further movements"),
+    optional("unseen",   Boolean, "With `reference`: true if the period has sealed references that this credential may be unable to open"),
+    optional("restored", List(&Object(&RESTORED)), "With `rewind`: where the cursor has gone back"),
+]};
+
+#[rustfmt::skip]
+const SUM: Schema = Schema { name: "MovementSum", fields: &[
+    COUNTERPARTIES, ASSET_ID,
+    required("amount",    Amount, "`received` less `paid`"),
+    required("received",  Amount, "The sum of the positive amounts"),
+    required("paid",      Amount, "The sum of the negative amounts, without its sign"),
+    required("movements", NUMBER, "How many movements were added up"),
+]};
+
+const SUM_PAGE: Schema =
+    Schema { name: "MovementSumPage", fields: &[items(List(&Object(&SUM))), NEXT] };
