@@ -21,7 +21,7 @@ const CHOICES_MAX = 1000
 
 /** Pays a transfer on this ledger, without a look at other shards. */
 export async function payHere(client: Reads, transfer: Transfer, signers: [Signer, ...Signer[]]): Promise<Sent> {
-  const how = { isDistinct: true, signer: signers[0], conceals: true }
+  const how = { isDistinct: true, signer: signers[0] }
   return pay(await Payment.of(client, transfer, publicKeys(signers), how), signers)
 }
 

@@ -101,8 +101,6 @@ export class Payment {
     how: {
       isDistinct?: boolean
       signer?: Signer
-      /** Whether the `signer` uses the concealed form of a key that is sealed. It looks up both forms anyway. */
-      conceals?: boolean
       terms?: Pick<Terms, 'move' | 'reverses' | 'repays'>
       salt?: string
     },
@@ -130,7 +128,7 @@ export class Payment {
       undefined,
       otherKey,
     )
-    if (text && concealed) payment.#addConcealedKey(concealed, Boolean(how.conceals) && payment.protection.sealsText(text))
+    if (text && concealed) payment.#addConcealedKey(concealed, payment.protection.sealsText(text))
     return payment
   }
 
@@ -233,10 +231,11 @@ export class Payment {
   }
 
   /** Its transaction without inputs and change, which the outbox chooses. */
-  template(): Template {
+  template(hasOtherKey = false): Template {
     if (this.transfer.spend || !this.amount)
       throw new TypeError('the outbox chooses outputs for an amount: sign this transfer yourself')
-    const clear = Prepared.transfer(this.transfer.asset, [], { shares: this.#shares, metadata: this.#metadata })
+    const metadata = hasOtherKey ? this.#otherMetadata : this.#metadata
+    const clear = Prepared.transfer(this.transfer.asset, [], { shares: this.#shares, metadata })
     return { clear, protection: this.protection }
   }
 
@@ -271,11 +270,15 @@ export function checkedTransfer(transfer: Transfer): Transfer {
   return checked
 }
 
-/** The template of a payment for the outbox, which knows only the plain form of its key, on one shard. */
+/** The template of a payment for the outbox, which knows only one form of its key, on one shard. */
 export async function templateOf(client: Reads, transfer: Transfer, payer: Signer): Promise<Template> {
-  const template = (await Payment.of(client, transfer, [payer.publicKey], { signer: payer })).template()
+  const payment = await Payment.of(client, transfer, [payer.publicKey], { signer: payer })
   const forms = await formsOf(client, payer, transfer.idempotencyKey)
-  if (await hasUsedAny(client, payer.publicKey, forms.slice(1)))
+  const isConcealed = forms.slice(0, 1).some((text) => payment.protection.sealsText(text))
+  const isOtherUsed = await hasUsedAny(client, payer.publicKey, isConcealed ? forms.slice(0, 1) : forms.slice(1))
+  // The outbox compares it with the entry that has the plain form.
+  const template = payment.template(isOtherUsed)
+  if (isOtherUsed && !isConcealed)
     throw new PaymentError('a sealed payment has used this idempotency key', { code: 'IDEMPOTENCY_KEY_USED' })
   await checkUnusedElsewhere(client, payer.publicKey, forms, transfer.asset)
   return template
@@ -306,7 +309,6 @@ async function prepare(
     // The payer of an idempotency key would have to sign, and may be one of several who can.
     salt: isDraft && !isNamed ? randomSalt() : undefined,
     signer: payer,
-    conceals: true,
   })
   const text = transfer.idempotencyKey
   if (text !== undefined && !payer && payment.protection.sealsText(text)) {

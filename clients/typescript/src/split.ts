@@ -29,7 +29,7 @@ export async function split(client: Client, described: Split, signers: [Signer, 
   const parent = checkedTransfer(rest)
   const [owners, key] = [signers.map((it) => it.publicKey), parent.idempotencyKey]
   const parts = await inheriting(client, parent.asset, given, allOf([...new Set(owners)]))
-  const payment = await Payment.of(client, parent, owners, { signer: signers[0], conceals: true })
+  const payment = await Payment.of(client, parent, owners, { signer: signers[0] })
   const creations = await Promise.all(
     parts.map((part, at) => {
       const idempotencyKey = key && `${key}\0part ${at} of ${parts.length} of ${owners[0]}`

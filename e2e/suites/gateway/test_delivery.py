@@ -72,7 +72,7 @@ class Delivery(Shipping):
             ("foreign", "CLASS_ISSUER"),
             ("records", "PARAM_INVALID"),
             ("demanding", "CLASS_SCHEMA"),
-            ("unread", "NOT_POSSIBLE"),
+            ("unread", "READER_KEY_MISSING"),
         ):
             refusal = self.ship(class_, '{"n": 1}\nbroken')
             self.assertEqual((*refusal.problem[:2], refusal.json["status"]), (503, code, 503), refusal.text)

@@ -155,7 +155,7 @@ class Offers(unittest.TestCase):
         first, second = (self.sellers.post("offers", request, "deal")["offer"] for _ in range(2))
         self.assertEqual(*(json.loads(offer)[0]["inputs"][0]["fulfills"] for offer in (first, second)))
         self.assertEqual(self.countersign(first).json["state"], "committed")
-        self.assertEqual(self.countersign(second).problem, (409, "NOT_POSSIBLE", "offer"))
+        self.assertEqual(self.countersign(second).problem, (409, "OFFER_WITHDRAWN", "offer"))
         self.assertEqual((self.state(second), self.holdings()), ("withdrawn", ["190.50", "2"]))
 
     def test_closing_the_key_withdraws_the_offer(self) -> None:
@@ -163,16 +163,43 @@ class Offers(unittest.TestCase):
         offer = self.sellers.post("offers", request, "deal")["offer"]
         self.assertTrue(self.sellers.post(f"accounts/{self.seller}/closed-keys", {"key": "deal"})["closed"])
         self.assertEqual(self.state(offer), "withdrawn")
-        self.assertEqual(self.countersign(offer).problem, (409, "NOT_POSSIBLE", "offer"))
+        self.assertEqual(self.countersign(offer).problem, (409, "OFFER_WITHDRAWN", "offer"))
         self.assertEqual(self.sellers.ask("POST", "offers", request, "deal").status, 409)
 
-    def test_a_busy_maker_keeps_its_offers_open(self) -> None:
-        self.fund(self.buyer)
-        offers = [self.sellers.post("offers", self.request())["offer"] for _ in range(2)]
-        for _ in range(3):
-            self.sellers.post("transfers", {"asset": self.gold, "from": self.seller, "to": "other", "amount": "1"})
-        self.assertEqual([self.countersign(offer).json.get("state") for offer in offers], ["committed"] * 2)
-        self.assertEqual(self.sellers.balances(self.gold, self.seller), ["3"])
+    def test_an_offer_changes_no_owner_and_no_history(self) -> None:
+        joint = {"accounts": [self.seller, "artist"], "threshold": 1}
+        work = self.sellers.create("artist", "100")
+        self.sellers.post("transfers", {"asset": work, "from": "artist", "to_joint": joint, "amount": "100"})
+
+        def state() -> list[Json]:
+            paths = [f"accounts/{owner}/balances?asset={work}" for owner in joint["accounts"]]
+            return [self.sellers.get(path) for path in (*paths, f"assets/{work}/history", f"assets/{self.gold}/history")]
+
+        before = state()
+        for asset, amount in [(work, "100"), (work, "40"), (self.gold, "2")]:
+            request = self.request()
+            request["writes"][0]["transfer"] |= {"asset": asset, "amount": amount}
+            self.assertEqual(self.sellers.post("offers", request)["state"], "open")
+        self.assertEqual(state(), before)
+
+    def test_a_maker_goes_on_paying_and_spends_the_offered_shares_last(self) -> None:
+        payment = {"asset": self.gold, "from": self.seller, "to": "other", "amount": "1"}
+        self.sellers.post("transfers", payment | {"to": self.seller, "amount": "2"})
+        offer = self.sellers.post("offers", self.request())["offer"]
+        for _ in range(8):
+            self.sellers.post("transfers", payment)
+        self.assertEqual(self.state(offer), "open")
+        self.sellers.post("transfers", payment)
+        self.assertEqual((self.state(offer), self.countersign(offer).problem), ("stale", (409, "OFFER_STALE", "offer")))
+
+    def test_two_transactions_of_an_offer_need_two_receipts(self) -> None:
+        request = self.request()
+        fee = {"asset": self.gold, "from": self.seller, "to": "agent", "amount": "1", "metadata": {"for": "fee"}}
+        request["writes"].append({"transfer": fee})
+        refused = self.sellers.ask("POST", "offers", request)
+        self.assertEqual(refused.problem, (409, "SHARES_SCATTERED", "writes[1].transfer"))
+        self.sellers.post("transfers", fee | {"to": self.seller, "amount": "5"})
+        self.assertEqual(self.countersign(self.sellers.post("offers", request)["offer"]).json["state"], "committed")
 
     def test_a_stale_or_expired_offer_is_refused_with_its_remedy(self) -> None:
         expired = self.sellers.post("offers", self.request() | {"until": later(5)})["offer"]
@@ -181,7 +208,7 @@ class Offers(unittest.TestCase):
         until("the offer has expired", lambda: self.state(expired) == "expired")
         for offer, state in [(stale, "stale"), (expired, "expired")]:
             answer = self.countersign(offer)
-            self.assertEqual((self.state(offer), answer.problem), (state, (409, "NOT_POSSIBLE", "offer")))
+            self.assertEqual((self.state(offer), answer.problem), (state, (409, f"OFFER_{state.upper()}", "offer")))
             self.assertRegex(answer.json["detail"], f"{state}.*new one")
 
     def test_three_parties_sign_in_turn(self) -> None:

@@ -156,7 +156,7 @@ class Payments(unittest.TestCase):
         self.assertEqual(self.api.ask("POST", path, {"issuer": "other"}).problem[1:], ("OWNER_MISMATCH", "issuer"))
         revoked = self.once(path, {"issuer": "lab"}, {"metadata": {"why": "wrong"}})
         self.assertEqual((revoked["asset_id"], self.terms(revoked)["retire"]), (said["asset_id"], 0))
-        self.assertIn(revoked["transaction_id"], self.refused(path, {"issuer": "lab"}, 409, "NOT_POSSIBLE", "id"))
+        self.assertIn(revoked["transaction_id"], self.refused(path, {"issuer": "lab"}, 409, "ATTESTATION_ENDED", "id"))
 
     def test_a_transfer_attaches_files_and_pays_everything(self) -> None:
         asset = self.api.create("ann", "10")
@@ -173,7 +173,7 @@ class Payments(unittest.TestCase):
         owners = {"accounts": ["a", "b", "c"], "threshold": 2}
         asset = self.api.create("mint", "10", to_joint=owners)
         payment = {"asset": asset, "from": "a", "to": "d", "amount": "4"}
-        self.refused("transfers", payment, 409, "NOT_POSSIBLE", "cosigners")
+        self.refused("transfers", payment, 409, "COSIGNERS_MISSING", "cosigners")
         self.once("transfers", payment | {"cosigners": ["c"]}, {"cosigners": ["b"]})
         self.assertEqual((self.api.balances(asset, "d"), self.balance(asset, "b")["joint"]), (["4"], "6"))
         back = {"asset": asset, "from": "d", "amount": "1", "to_joint": owners}

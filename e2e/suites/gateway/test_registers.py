@@ -121,7 +121,7 @@ class Registers(Base):
         payment = {"asset": "gem", "from": "office", "to": "ann", "amount": "1"}
         paid = self.api.ask("POST", "transfers", payment, "gem")
         self.api.create("office", "1", **{"class": "gem", "data": {"serial": "B"}})
-        self.assertEqual(self.api.ask("POST", "transfers", payment).problem, (409, "NOT_POSSIBLE", "asset"))
+        self.assertEqual(self.api.ask("POST", "transfers", payment).problem, (409, "ASSET_AMBIGUOUS", "asset"))
         for name in ("gem/C", "germ/B"):
             refusal = self.api.ask("POST", "transfers", payment | {"asset": name})
             self.assertEqual(refusal.problem, (404, "NOT_FOUND", "asset"))

@@ -270,7 +270,7 @@ class Shards(unittest.TestCase):
         asset = self.coin("hal", 30)
         self.move(asset, "hal", 20, 1)
         act = payment(asset, "hal", "heir", 15) | {"authority": "court", "reason": "will"}
-        for amount, problem in ((25, "NOT_POSSIBLE"), (31, "INSUFFICIENT_FUNDS")):
+        for amount, problem in ((25, "SHARES_SCATTERED"), (31, "INSUFFICIENT_FUNDS")):
             refused = self.api.ask("POST", "reassignments", act | {"amount": str(amount)}, "will")
             self.assertEqual(refused.problem[:2], (409, problem))
         first = self.api.post("reassignments", act, "will")

@@ -136,7 +136,7 @@ def paid_elsewhere(
 def transfer_here(session: Session, transfer: Transfer, payer: Signer, *more: Signer) -> Flow[Sent]:
     """The same as `transfer` without a look at other shards."""
     keys = [payer, *more]
-    payment = yield from payment_of(session, transfer, [it.public for it in keys], payer, conceals=True)
+    payment = yield from payment_of(session, transfer, [it.public for it in keys], payer)
     if transfer.spend and transfer.idempotency_key is None:
         return (
             yield from _send_named(
@@ -167,7 +167,7 @@ def prepare_leg(
 ) -> Flow[Prepared]:
     """A transfer without signatures, which equal calls make alike. Only the `payer` can conceal its key."""
     owners, is_keyed = [public_key(it) for it in (owner, *more)], transfer.until is not None
-    payment = yield from payment_of(session, transfer, owners, payer, is_keyed=is_keyed, conceals=True)
+    payment = yield from payment_of(session, transfer, owners, payer, is_keyed=is_keyed)
     forms = (yield from forms_of(session, payer, transfer.idempotency_key)) if payer else given_key(transfer)
     if forms and not payer and payment.protection.seals_text(forms[0]):
         cause = "the transfer seals the text of its idempotency key, so only its payer can tell if it is paid"
@@ -189,9 +189,13 @@ def template(session: Session, transfer: Transfer, payer: Signer) -> Flow[tuple[
     if transfer.spend or transfer.everything_to:
         raise ValueError("the outbox chooses outputs for an amount: sign this yourself, and pass `Presigned`")
     payment = yield from payment_of(session, transfer, [payer.public], payer)
-    # The outbox knows only the plain form of the key, on one shard.
+    # The outbox knows only one form of the key, on one shard.
     forms = yield from forms_of(session, payer, transfer.idempotency_key)
-    if (yield from has_used_any(session, payer.public, forms[1:])):
+    if forms and payment.protection.seals_text(forms[0]):
+        if (yield from has_used_any(session, payer.public, forms[:1])):
+            # The outbox compares it with the entry that has the plain form.
+            payment.metadata[TERMS]["idempotency"]["key"] = payment.other_key
+    elif (yield from has_used_any(session, payer.public, forms[1:])):
         raise PaymentError("a sealed payment has used this idempotency key", "IDEMPOTENCY_KEY_USED")
     yield from check_unused_elsewhere(session, payer.public, forms, transfer.asset)
     return Prepared.transfer(transfer.asset, payment.metadata, [], payment.shares), payment.protection
@@ -361,7 +365,6 @@ def payment_of(
     signer: Signer | None = None,
     *,
     is_keyed: bool = True,
-    conceals: bool = False,
     lock: Json | None = None,
     refund: Json | None = None,
 ) -> Flow[_Payment]:
@@ -389,7 +392,7 @@ def payment_of(
     payment = _Payment(
         transfer, wallet, shares, protection.content["metadata"], protection, ledger_ms, other_key
     )
-    if conceals and forms and protection.seals_text(forms[0]):
+    if forms and protection.seals_text(forms[0]):
         # The hash of the text would confirm a guess of a sealed value.
         payment.metadata[TERMS]["idempotency"]["key"], payment.other_key = other_key, key_of(forms[0])
     return payment

@@ -29,7 +29,7 @@ def split(
     check(parent, parts)
     parts = yield from inheriting(session, parent.asset, parts, owner.public)
     parent, issuer = with_key(parent), issuer or owner
-    payment = yield from payment_of(session, parent, [owner.public], owner, conceals=True)
+    payment = yield from payment_of(session, parent, [owner.public], owner)
     creations, uses = [], [payment.once()]
     for at, part in enumerate(parts):
         key = f"{parent.idempotency_key}\0part {at} of {len(parts)} of {owner.public}"

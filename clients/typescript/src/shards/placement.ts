@@ -4,8 +4,8 @@ import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
 import { uriOf } from '../conditions.js'
 import { type ClassDefinition, type Create, currentClass } from '../create.js'
 import { PaymentError, ShardError, Transient, unlessTransient } from '../errors.js'
-import { hasUsed } from '../idempotency.js'
-import { bareKey, type PublicKey } from '../keys.js'
+import { formsOf, hasUsedAny } from '../idempotency.js'
+import { bareKey, type PublicKey, type Signer } from '../keys.js'
 import { type Move, together } from '../moves.js'
 import { Payment, type Transfer } from '../payment.js'
 import { rememberedChange } from '../queue.js'
@@ -37,7 +37,7 @@ export async function forCreate(set: ShardSet, asset: Create, issuer: PublicKey)
   const possible = candidates(issuer, asset.idempotencyKey, set.all.length)
   const chosen = possible.findLast((at) => at < set.keyed) ?? 0
   for (const shard of set.all.filter((_, at) => at !== chosen && possible.includes(at)))
-    if (await hasRun(shard, issuer, asset.idempotencyKey, false)) return shard
+    if (await hasRun(shard, issuer, [asset.idempotencyKey], false)) return shard
   return set.all[chosen] as Shard
 }
 
@@ -85,10 +85,11 @@ export async function forSwap(set: ShardSet, swap: Swap, own: PublicKey): Promis
  * The hop that reaches the receiver must leave the same shard in every run. That is the home, or for a move to the
  * home the only shard with enough.
  */
-export async function forMove(set: ShardSet, move: Move, keys: PublicKey[]): Promise<Shard> {
+export async function forMove(set: ShardSet, move: Move, keys: PublicKey[], payer: Signer): Promise<Shard> {
   const [[home], holdings] = [await locate(set, move.asset), new Holdings(set, move.asset, keys)]
   const [amount, goesHome] = [move.amount === 'everything' ? undefined : move.amount, move.toLedger === home.name]
-  const hasLeft = (shard: Shard) => hasRun(shard, keys[0] as PublicKey, move.idempotencyKey, true)
+  const forms = await formsOf(home, payer, move.idempotencyKey)
+  const hasLeft = (shard: Shard) => hasRun(shard, payer.publicKey, forms, true)
   if (amount && !goesHome && ((await holdings.cover(home, amount)) || (await hasLeft(home)))) return home
   const spread = await holdings.spread()
   for (const shard of [...set.others(home), home])
@@ -106,8 +107,9 @@ export async function forMove(set: ShardSet, move: Move, keys: PublicKey[]): Pro
  * The shard that an earlier call with this key has left, whatever its destination was. The lock there then compares
  * both calls. A shard that is down is passed over, so that it stops no moves of others.
  */
-export async function earlierSource(set: ShardSet, move: Move, payer: PublicKey): Promise<Shard | undefined> {
-  const answers = await Promise.all(set.all.map((it) => unlessTransient(hasRun(it, payer, move.idempotencyKey, true))))
+export async function earlierSource(set: ShardSet, move: Move, payer: Signer): Promise<Shard | undefined> {
+  const forms = await formsOf(set.first, payer, move.idempotencyKey)
+  const answers = await Promise.all(set.all.map((it) => unlessTransient(hasRun(it, payer.publicKey, forms, true))))
   const [[home], used] = [await locate(set, move.asset), set.all.filter((_, at) => answers[at])]
   if (used.some((it) => it.name === move.toLedger))
     throw new PaymentError(`another transaction has used this idempotency key, on ${move.toLedger}`, {
@@ -124,10 +126,10 @@ export async function homeOfClass(set: ShardSet, name: string): Promise<Shard | 
 }
 
 /** Asks two validators. One could hide the transaction, or show that of another shard. */
-function hasRun(shard: Shard, payer: PublicKey, text: string | undefined, isCurrent: boolean): Promise<boolean> {
+function hasRun(shard: Shard, payer: PublicKey, texts: string[], isCurrent: boolean): Promise<boolean> {
   const answer = agreed(shard, 'whether this has run before', async (at) => {
     if (isCurrent) await at.currentHeight()
-    return hasUsed(at, payer, text)
+    return hasUsedAny(at, payer, texts)
   })
   return needed(shard, answer)
 }

@@ -126,8 +126,8 @@ export class ShardedWallet {
     if (move.toLedger !== home.name) await home.link(this.#linkTo(move.toLedger))
     const named = from === undefined ? undefined : this.#set.named(from)
     const earlier =
-      wanted.idempotencyKey === undefined ? undefined : await earlierSource(this.#set, move, this.publicKey)
-    const source = earlier ?? named ?? (await forMove(this.#set, move, this.#keys))
+      wanted.idempotencyKey === undefined ? undefined : await earlierSource(this.#set, move, this.#signers[0])
+    const source = earlier ?? named ?? (await forMove(this.#set, move, this.#keys, this.#signers[0]))
     if (source.name === move.toLedger)
       throw new ShardError(`the shares are on ${source.name} already: transfer them`, { code: 'ALREADY_THERE' })
     if (source === home || move.toLedger === home.name) return [await this.#hop(source, move)]

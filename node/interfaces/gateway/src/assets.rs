@@ -1,9 +1,17 @@
 //! Finds the asset that a field names, and its decimal places. A usual payment needs no request for either.
 
-use std::{borrow::Borrow, collections::HashMap, hash::Hash, sync::Arc, time::Duration};
+use std::{
+    borrow::Borrow,
+    collections::{HashMap, HashSet},
+    hash::Hash,
+    sync::Arc,
+    time::Duration,
+};
 
 use cairn_base::clock::Stopwatch;
-use cairn_client::{AssetName, Client, Decimals, Error, ErrorCode, TermsError, TransactionId};
+use cairn_client::{
+    AssetName, Client, Decimals, Error, ErrorCode, Query, TermsError, TransactionId,
+};
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
 
@@ -91,7 +99,13 @@ impl Call<'_> {
         field: &str,
     ) -> Result<TransactionId, Rejection> {
         let name = asset_name(fields, field)?;
-        self.resolve(&name).map_err(|error| of_name(error, &fields.path(field)))
+        let id = self.resolve(&name).or_else(|error| match (&name, fields.text("from")) {
+            (AssetName::OnlyOf(class), Some(payer)) if is_ambiguous(&error) => {
+                block_in_place(|| self.only_asset_of(payer, class))?.ok_or(error)
+            }
+            _ => Err(error),
+        });
+        id.map_err(|error| of_name(error, &fields.path(field)))
     }
 
     /// The asset in the path, and its home. Reads there then see every write that any replica has answered.
@@ -112,6 +126,34 @@ impl Call<'_> {
         let id = self.asset_id(fields, field)?;
         let checked = self.ledger.home(&id)?.check_never_reused(&name, id);
         checked.map(|()| id).map_err(|error| of_name(error, &fields.path(field)))
+    }
+
+    /// The first asset of a class that an account has got, unless it has another now. The class's name has meant that one
+    /// in all its payments, and it can pay no other. So a further asset of the class does not stop them.
+    fn only_asset_of(
+        &self,
+        account: &str,
+        class: &str,
+    ) -> cairn_client::Result<Option<TransactionId>> {
+        let owner = self.service.accounts.public_key(account);
+        let mut assets = HashSet::new();
+        for shard in self.ledger.all() {
+            shard.current_height()?;
+            let outputs = || Query::new().owner(&owner).class(class);
+            let first = shard.outputs(outputs().page_size(1)).items().take(1);
+            let unspent = shard.outputs(outputs().spent(false).page_size(1_000)).items();
+            let mut seen = HashSet::new();
+            for output in first.chain(unspent) {
+                let local = output?.asset_id;
+                if seen.insert(local) {
+                    assets.insert(self.ledger.id_at_home(&local)?);
+                }
+                if assets.len() > 1 {
+                    return Ok(None);
+                }
+            }
+        }
+        Ok(assets.into_iter().next())
     }
 
     /// `None` if the field `asset` is invalid, is remembered, or cannot be.
@@ -204,6 +246,10 @@ impl<K: Eq + Hash, V: Copy> Remembered<K, V> {
 fn asset_name(fields: &Fields<'_>, field: &str) -> Result<AssetName, Rejection> {
     let name = fields.required(field)?.parse::<AssetName>();
     name.map_err(|error| fields.rejection(field, ErrorCode::FieldValue, &error.to_string()))
+}
+
+fn is_ambiguous(error: &Error) -> bool {
+    matches!(error, Error::Terms(cause) if matches!(**cause, TermsError::AmbiguousName { .. }))
 }
 
 /// A name that no asset has is answered like an id that none has.

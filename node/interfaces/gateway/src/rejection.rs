@@ -24,6 +24,25 @@ pub(crate) const INSUFFICIENT_FUNDS: OwnCode =
     OwnCode("INSUFFICIENT_FUNDS", 409, "The account or the hold has less than the amount");
 pub(crate) const NOT_POSSIBLE: OwnCode =
     OwnCode("NOT_POSSIBLE", 409, "The state of the ledger does not allow the request");
+const ASSET_AMBIGUOUS: OwnCode = OwnCode("ASSET_AMBIGUOUS", 409, "The name fits several assets");
+pub(crate) const ATTESTATION_ENDED: OwnCode =
+    OwnCode("ATTESTATION_ENDED", 409, "The attestation is revoked or withdrawn already");
+pub(crate) const COSIGNERS_MISSING: OwnCode =
+    OwnCode("COSIGNERS_MISSING", 409, "Further owners of joint shares have to sign");
+pub(crate) const OFFER_EXPIRED: OwnCode =
+    OwnCode("OFFER_EXPIRED", 409, "The deadline of the offer has passed");
+pub(crate) const OFFER_STALE: OwnCode =
+    OwnCode("OFFER_STALE", 409, "A party has spent shares that the offer needs");
+pub(crate) const OFFER_WITHDRAWN: OwnCode =
+    OwnCode("OFFER_WITHDRAWN", 409, "The idempotency key of the offer is closed or used");
+const READER_KEY_MISSING: OwnCode =
+    OwnCode("READER_KEY_MISSING", 409, "A reader of a sealed field has to publish its reader key");
+const RECORD_DELETED: OwnCode = OwnCode("RECORD_DELETED", 409, "The record is deleted");
+pub(crate) const SHARES_SCATTERED: OwnCode = OwnCode(
+    "SHARES_SCATTERED",
+    409,
+    "The owner has the amount, but not so that one write takes it",
+);
 const IDEMPOTENCY_KEY_CLOSED: OwnCode = OwnCode(
     "IDEMPOTENCY_KEY_CLOSED",
     409,
@@ -235,6 +254,10 @@ fn of_payment(error: PaymentError, scale: Decimals) -> Rejection {
         Payment::RequestEnded | Payment::KeyUnread(_) | Payment::Panicked => {
             Rejection::own(LEDGER_UNAVAILABLE, detail)
         }
+        Payment::NeedsOthers { .. } => Rejection::own(COSIGNERS_MISSING, detail),
+        Payment::TooManyOutputs { .. } | Payment::OutputShared => {
+            Rejection::own(SHARES_SCATTERED, detail)
+        }
         Payment::MergeFailed(cause) | Payment::HeightUnknown(cause) => cause.into(),
         _ => Rejection::own(NOT_POSSIBLE, detail),
     }
@@ -249,6 +272,9 @@ fn of_shard(error: ShardError, scale: Decimals) -> Rejection {
         ShardError::Unavailable(_, cause) => Rejection::in_scale(cause, scale),
         ShardError::ClassBehind(..) | ShardError::EarlierRunUnknown(..) => {
             Rejection::own(LEDGER_UNAVAILABLE, detail)
+        }
+        ShardError::Scattered(_) | ShardError::ActTooLarge(_) => {
+            Rejection::own(SHARES_SCATTERED, detail)
         }
         ShardError::KeyUsed(_) => {
             Rejection::new(ErrorCode::IdempotencyKeyUsed, detail).in_field(IDEMPOTENCY_KEY)
@@ -293,6 +319,8 @@ fn of_terms(error: &TermsError) -> Rejection {
             return Rejection::at("data", ErrorCode::FieldMissing, &why);
         }
         TermsError::RefundTooLarge { .. } => (ErrorCode::RefundTooLarge, "amount"),
+        TermsError::AmbiguousName { .. } => return Rejection::own(ASSET_AMBIGUOUS, error),
+        TermsError::Deleted(_) => return Rejection::own(RECORD_DELETED, error),
         TermsError::UnknownClass(_) => (ErrorCode::ClassUnknown, "class"),
         TermsError::NoClass(_) => (ErrorCode::SupplyFixed, "asset"),
         TermsError::NoPower(..) => (ErrorCode::AuthorityPower, "asset"),
@@ -325,13 +353,13 @@ fn of_sealing(error: &SealingError) -> Rejection {
         SealingError::NoReaderKey(_) => {
             let detail =
                 format!("{error}: an account does so by POST /v1/accounts/NAME/reader-key");
-            Rejection::own(NOT_POSSIBLE, detail).in_field("seal")
+            Rejection::own(READER_KEY_MISSING, detail).in_field("seal")
         }
         SealingError::KeyUnreadable(_) => {
             let detail = format!(
                 "{error}. An account publishes it again by POST /v1/accounts/NAME/reader-key"
             );
-            Rejection::own(NOT_POSSIBLE, detail).in_field("seal")
+            Rejection::own(READER_KEY_MISSING, detail).in_field("seal")
         }
         SealingError::Misspelled(field, _)
         | SealingError::NotNested(field)

@@ -39,6 +39,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../migrations/outbox/4-applications.sql"),
     include_str!("../migrations/outbox/5-erasures.sql"),
     include_str!("../migrations/outbox/6-roles-and-publications.sql"),
+    include_str!("../migrations/outbox/7-sealed-references.sql"),
 ];
 
 /// The tables are polled, because neither PgBouncer nor a prepared transaction can pass a notification.

@@ -111,7 +111,10 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             let client = Ledgers::open(connection, context)?.having(id)?;
             let keys = signers(signer, context)?;
             let sent = client.library().revoke(id, &Vec::from_iter(&keys)).map_err(failure)?;
-            Ok(sent_as(&sent, &[("revoked", json!(id))]))
+            let mut subject = vec![("revoked", json!(id))];
+            let other = client.library().still_admitted_by(id).map_err(failure)?;
+            subject.extend(other.map(|other| ("still_admitted_by", json!(other))));
+            Ok(sent_as(&sent, &subject))
         }
         Command::List(arguments) => list(arguments, context),
     }

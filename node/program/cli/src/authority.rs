@@ -422,6 +422,11 @@ fn take(taking: &Taking, to: Option<TypedKey>, context: &Context) -> Result<Prin
     let done = done.map_err(if is_repeatable { repeatable_failure } else { failure })?;
     let mut subject = vec![("asset_id", json!(asset)), ("from", json!(from))];
     subject.extend(to.map(|key| ("to", json!(key))));
+    if to.is_none() && amount.is_none_or(|shares| shares == 1) {
+        let home = ledgers.home(&by_id(asset))?;
+        let other = home.library().still_admitted_by(&asset).map_err(failure)?;
+        subject.extend(other.map(|other| ("still_admitted_by", json!(other))));
+    }
     let why = match left {
         Some(Ok(left)) if !left.is_empty() => {
             subject.push(("left", json!(left)));

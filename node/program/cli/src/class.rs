@@ -127,7 +127,7 @@ struct Version {
     /// Leave the class without administrators, so that it never changes
     #[arg(long, conflicts_with_all = ["administrator", "threshold"])]
     immutable: bool,
-    /// Confirm a version that drops a power for ever, or whose rules the ledger applies only in part
+    /// Confirm a version that drops a power for ever, that leaves no signer an administrator, or whose rules the ledger applies only in part
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -315,6 +315,28 @@ impl Version {
         known_keys::check(typed(), &known, &Client(client.clone()).into(), context)
     }
 
+    /// --administrator reads like an addition, and replaces the list. Only the new administrators could undo that.
+    fn check_signers_stay(
+        &self,
+        client: &cairn_client::Client,
+        class: &ClassDefinition,
+        keys: &[SigningKey],
+    ) -> Result<(), Failure> {
+        let stays = self.signing.all_keys(keys).iter().any(|it| class.administrators.contains(it));
+        if self.administrator.is_empty()
+            || stays
+            || self.yes
+            // A repetition adds nothing.
+            || client.class_version(&class.name, class.version).map_err(failure)?.is_some()
+        {
+            return Ok(());
+        }
+        Err(Failure::general(
+            "--administrator names the whole list, which has none of the signers, so they could never change the class \
+             again. Name them too, or add --yes to hand it over; nothing was signed",
+        ))
+    }
+
     /// `former` is the version before it.
     fn declare(
         &self,
@@ -336,6 +358,7 @@ impl Version {
             )));
         }
         self.check_keys(client, former, (keys, added), context)?;
+        self.check_signers_stay(client, class, keys)?;
         let note_formats = || schemas::note_formats(given.clone());
         if self.signing.is_printed() {
             let prepared = client.prepare_register(class, rules, &self.signing.all_keys(keys));

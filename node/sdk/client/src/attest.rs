@@ -146,6 +146,22 @@ impl Client {
         Ok(Transfer::of(*statement).spend(output).retire(issuer, 1))
     }
 
+    /// The attestation that admits the key which an ended one was about. A key can have several.
+    #[doc(hidden)]
+    pub fn still_admitted_by(&self, ended: &TransactionId) -> Result<Option<TransactionId>> {
+        let made = match self.transaction(ended) {
+            Err(error) if error.is_pruned() => return Ok(None),
+            made => made?,
+        };
+        let is_admission = made.register_terms().is_some_and(|terms| terms.admission.is_some());
+        match made.terms().map(|terms| (&terms.class, terms.about)) {
+            Some((Some(class), Some(Subject::Key(key)))) if is_admission => {
+                Ok(self.admissions(&class.name, &key)?.admitted_by.filter(|id| id != ended))
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// The only transfer that a statement can have is its revocation.
     #[doc(hidden)]
     pub fn revocation(&self, statement: &TransactionId) -> Result<Option<TransactionId>> {

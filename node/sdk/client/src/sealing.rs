@@ -14,7 +14,7 @@ use cairn_base::clock;
 use cairn_ledger::{
     class::{Class, UniqueField},
     ids::{ChainId, Hash},
-    json::Value,
+    json::{self, Strictness, Value},
     refusal::Rule,
     register::DOCUMENT,
     terms::Terms,
@@ -217,23 +217,11 @@ impl Protection {
 
     /// Whether it seals a value of the metadata that is this text, apart from case, punctuation and leading zeros.
     pub(crate) fn seals_text(&self, metadata: &str, text: &str) -> bool {
-        fn essence(text: &str) -> String {
-            let letters: String = text.chars().filter(|it| it.is_alphanumeric()).collect();
-            letters.trim_start_matches('0').to_uppercase()
-        }
-        fn has(value: &Value<'_>, wanted: &str) -> bool {
-            match value {
-                Value::Object(members) => members.iter().any(|(_, it)| has(it, wanted)),
-                Value::Array(elements) => elements.iter().any(|it| has(it, wanted)),
-                Value::String(text) => essence(text) == wanted,
-                other => essence(&text_of(other)) == wanted,
-            }
-        }
         self.fields.keys().any(|path| {
             let metadata = self.nested("metadata", metadata);
             let metadata = value_of("metadata", &metadata).unwrap_or(Value::Null);
             let value = path.split('.').skip(1).try_fold(&metadata, Value::get);
-            value.is_some_and(|it| has(it, &essence(text)))
+            value.is_some_and(|it| has_essence(it, &essence(text)))
         })
     }
 
@@ -422,6 +410,30 @@ impl Client {
             }
         }
         Ok(())
+    }
+}
+
+/// Whether the data or the metadata of a draft has a value in clear that is this text, as in [`Protection::seals_text`].
+pub(crate) fn has_text(draft: &[u8], text: &str) -> bool {
+    let Ok(draft) = json::parse(draft, Strictness::Strict) else { return false };
+    let parts = [draft.get("asset").and_then(|asset| asset.get("data")), draft.get("metadata")];
+    let mut parts = parts.into_iter().flatten().filter(|part| !part.is_null());
+    parts.any(|part| has_essence(part, &essence(text)))
+}
+
+fn essence(text: &str) -> String {
+    let letters: String = text.chars().filter(|it| it.is_alphanumeric()).collect();
+    letters.trim_start_matches('0').to_uppercase()
+}
+
+fn has_essence(value: &Value<'_>, wanted: &str) -> bool {
+    match value {
+        Value::Object(members) => {
+            members.iter().any(|(name, it)| name != "$cairn" && has_essence(it, wanted))
+        }
+        Value::Array(elements) => elements.iter().any(|it| has_essence(it, wanted)),
+        Value::String(text) => essence(text) == wanted,
+        other => essence(&text_of(other)) == wanted,
     }
 }
 

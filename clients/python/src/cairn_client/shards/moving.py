@@ -43,7 +43,7 @@ def move(
     if move.to_ledger != home.shard:
         yield from links.link(home, _link_to(shards, move.to_ledger))
     named = None if from_ is None else shards.named(from_)
-    earlier = (yield from _earlier_source(home, move, owner.public)) if is_named else None
+    earlier = (yield from _earlier_source(home, move, owner)) if is_named else None
     source = earlier or named or (yield from _source(home, move, keys))
     if source.shard == move.to_ledger:
         raise _already_there(move)
@@ -155,7 +155,15 @@ def _link_to(shards: ShardSet, name: str) -> str:
     return next((it.listed_chain for it in shards.all if it.shard == name), None) or name
 
 
-def _earlier_source(home: Shard, move: Move, payer: str) -> Flow[Shard | None]:
+def _has_left(shard: Shard, move: Move, payer: Signer) -> Flow[bool]:
+    """Whether a shard has committed the key of a move, in either form."""
+    for text in (yield from forms_of(shard, payer, move.idempotency_key)):
+        if (yield from has_run(shard, payer.public, text, is_current=True)):
+            return True
+    return False
+
+
+def _earlier_source(home: Shard, move: Move, payer: Signer) -> Flow[Shard | None]:
     """The shard that an earlier call with this key has left, whatever its destination was.
 
     The lock there then compares both calls. A shard that is down is passed over, so that it stops no moves of others.
@@ -163,7 +171,7 @@ def _earlier_source(home: Shard, move: Move, payer: str) -> Flow[Shard | None]:
     used = []
     for shard in home.shards.all:
         with suppress(Transient):
-            if (yield from has_run(shard, payer, move.idempotency_key, is_current=True)):
+            if (yield from _has_left(shard, move, payer)):
                 used.append(shard)
     if any(it.shard == move.to_ledger for it in used):
         raise PaymentError(
@@ -180,7 +188,7 @@ def _source(home: Shard, move: Move, keys: Sequence[Signer]) -> Flow[Shard]:
     shards, owners, goes_home = home.shards, [it.public for it in keys], move.to_ledger == home.shard
 
     def has_left(shard: Shard) -> Flow[bool]:
-        return has_run(shard, owners[0], move.idempotency_key, is_current=True)
+        return _has_left(shard, move, keys[0])
 
     amount = moves.shares_in(move)
     if (

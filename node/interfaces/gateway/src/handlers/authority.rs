@@ -12,7 +12,7 @@ use cairn_client::{
 use super::{Answer, Outcome, Plan, only, payments::fields::cosigners};
 use crate::{
     call::{Call, amount},
-    rejection::{NOT_POSSIBLE, Rejection},
+    rejection::{ATTESTATION_ENDED, Rejection},
     reply::{Object, Reply},
 };
 
@@ -69,7 +69,7 @@ pub(crate) fn attestation_withdrawal(call: &Call<'_>) -> Plan {
     }
     if let Some(end) = home.revocation(&id)? {
         let why = format!("the attestation has ended already, by transaction {end}");
-        return Err(Rejection::own(NOT_POSSIBLE, why).in_field("id"));
+        return Err(Rejection::own(ATTESTATION_ENDED, why).in_field("id"));
     }
     let issuer = made.inputs()[0].owners_before[0];
     let act = AuthorityAct::withdraw(id, issuer, call.body.required("reason")?);
@@ -77,8 +77,15 @@ pub(crate) fn attestation_withdrawal(call: &Call<'_>) -> Plan {
     Ok(vec![Step { change, signers: signers(call, "authority")? }])
 }
 
-pub(crate) fn attestation_withdrawn(_: &Call<'_>, outcome: Outcome) -> Answer {
-    Ok(Reply::written(only(outcome?)))
+/// The answer to the withdrawal or the revocation of an attestation.
+pub(crate) fn attestation_ended(call: &Call<'_>, outcome: Outcome) -> Answer {
+    let sent = only(outcome?);
+    let read = || call.ledger.home(&sent.asset)?.still_admitted_by(&sent.asset);
+    let other =
+        if sent.is_pruned() { None } else { read().map_err(|error| unread(&sent, &error))? };
+    let other = other.map(|id| id.to_string());
+    let answer = Object::written(&sent).optional_text("still_admitted_by", other);
+    Ok(Reply { sent: vec![sent], ..Reply::of(answer) })
 }
 
 /// The key of the account in a field, and those of the field `cosigners`.

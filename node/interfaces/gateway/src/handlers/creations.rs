@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     call::{Call, amount, data, metadata, optional_amount},
-    rejection::{NOT_POSSIBLE, Rejection},
+    rejection::{ATTESTATION_ENDED, NOT_POSSIBLE, Rejection},
     reply::{Object, Reply},
     schema::Fields,
 };
@@ -69,7 +69,7 @@ pub(crate) fn revocation(call: &Call<'_>) -> Plan {
 
 pub(crate) fn revoked(call: &Call<'_>, outcome: Outcome) -> Answer {
     let rejection = match outcome {
-        Ok(sent) => return Ok(Reply::written(only(sent))),
+        Ok(sent) => return super::authority::attestation_ended(call, Ok(sent)),
         Err(error) => Rejection::from(error),
     };
     // A rejection with an id is about the idempotency key, or about a write that may still be committed.
@@ -81,7 +81,7 @@ pub(crate) fn revoked(call: &Call<'_>, outcome: Outcome) -> Answer {
         return Err(rejection);
     };
     let why = format!("the attestation is revoked already, by transaction {first}");
-    Err(Rejection::own(NOT_POSSIBLE, why).in_field("id"))
+    Err(Rejection::own(ATTESTATION_ENDED, why).in_field("id"))
 }
 
 pub(crate) fn publish_reader_key(call: &Call<'_>) -> Answer {

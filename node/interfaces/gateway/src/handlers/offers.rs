@@ -15,7 +15,7 @@ use crate::{
     call::Call,
     grants::{Mention, Role},
     keys::{IDEMPOTENCY_KEY, idempotency_key},
-    rejection::{NOT_POSSIBLE, Rejection},
+    rejection::{OFFER_EXPIRED, OFFER_STALE, OFFER_WITHDRAWN, Rejection},
     reply::Reply,
 };
 
@@ -68,9 +68,9 @@ fn rejection(error: OfferError, field: &str) -> Rejection {
         OfferError::Client(error) | OfferError::Step(_, error) | OfferError::Asked(_, error) => {
             error.into()
         }
-        OfferError::Expired | OfferError::Stale(_) | OfferError::Withdrawn => {
-            Rejection::own(NOT_POSSIBLE, error).in_field(field)
-        }
+        OfferError::Expired => Rejection::own(OFFER_EXPIRED, error).in_field(field),
+        OfferError::Stale(_) => Rejection::own(OFFER_STALE, error).in_field(field),
+        OfferError::Withdrawn => Rejection::own(OFFER_WITHDRAWN, error).in_field(field),
         _ => Rejection::new(ErrorCode::FieldValue, error).in_field(field),
     }
 }

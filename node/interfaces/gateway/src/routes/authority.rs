@@ -19,7 +19,7 @@ pub(super) static ROUTES: &[Route] = &[
         handler: Write { plan: authority::withdrawal, answer: authority::taken }, ..PAYMENT },
     Route { label: "gateway/withdrawAttestation", path: "/v1/attestations/{id}/withdraw", summary: "End an attestation, as the authority",
         action: Action::Authority, parameters: &[Field { name: "id", kind: WholeAsset, ..ASSET }], body: Some(&WITHDRAW_ATTESTATION),
-        handler: Write { plan: authority::attestation_withdrawal, answer: authority::attestation_withdrawn }, ..POST },
+        answer: Object(&ATTESTATION_ENDED), handler: Write { plan: authority::attestation_withdrawal, answer: authority::attestation_ended }, ..POST },
 ];
 
 const AUTHORITY: Field =

@@ -57,7 +57,7 @@ macro_rules! with_definition {
             $($field),+,
             optional("description",      Text,         "A text for people"),
             optional("administrators",   NAMES,        "The accounts that sign the next version; in version 1 by default `administrator`"),
-            optional("administrator_addresses", ADDRESSES, "Other parties that do. With `administrators` they are one list"),
+            optional("administrator_addresses", ADDRESSES, "Other parties that do. With `administrators` they are one list, which either replaces whole"),
             optional("threshold",        Integer(32),  "How many administrators must sign; by default all"),
             optional("issuers",          NAMES,        "The accounts that may create and issue; in version 1 by default `administrator`"),
             optional("issuer_addresses", ADDRESSES,    "Other parties that may. With `issuers` they are one list, which either replaces whole"),
@@ -94,6 +94,7 @@ const CLASS: Schema = with_definition!("ClassRequest",
     optional("cosigner",      Name(Signer),        "One such account"),
     optional("version",       VERSION,             "By default 1. A later version keeps what the request leaves out, also within an object"),
     optional("remove",        List(&REMOVABLE),    "The fields that this version empties. Without administrators, a class never changes"),
+    optional("resign",        Boolean,             "Confirms that `administrator_addresses` and `administrators` leave out `administrator`"),
     optional("unsealed",      List(&Text),         "The fields that this version no longer wants sealed"),
 );
 

@@ -19,7 +19,7 @@ pub(super) static ROUTES: &[Route] = &[
         handler: Write { plan: creations::attestation, answer: creations::created }, ..POST },
     Route { label: "gateway/revoke", path: "/v1/attestations/{id}/revoke", summary: "Revoke an attestation",
         action: Action::Attest, parameters: &[ID], body: Some(&REVOKE),
-        handler: Write { plan: creations::revocation, answer: creations::revoked }, ..POST },
+        answer: Object(&ATTESTATION_ENDED), handler: Write { plan: creations::revocation, answer: creations::revoked }, ..POST },
     Route { label: "gateway/publishReaderKey", path: "/v1/accounts/{name}/reader-key", summary: "Let fields be sealed for an account",
         action: Action::Unseal, parameters: &[SIGNING_ACCOUNT], body: Some(&EMPTY),
         answer: Object(&READER_KEY), handler: Direct(creations::publish_reader_key), ..POST },

@@ -42,6 +42,13 @@ pub(crate) const WRITTEN: Schema = Schema { name: "Written", fields: &[
     TRANSACTION_ID, HEIGHT, PRUNED,
 ]};
 
+#[rustfmt::skip]
+pub(crate) const ATTESTATION_ENDED: Schema = Schema { name: "AttestationEnded", fields: &[
+    optional("asset_id", Id, "The attestation"),
+    TRANSACTION_ID, HEIGHT, PRUNED,
+    optional("still_admitted_by", Id, "Another attestation of its class, which keeps the same key admitted until it ends too"),
+]};
+
 pub(crate) const fn items(kind: Kind) -> Field {
     required("items", kind, "The rows of this page")
 }

@@ -79,6 +79,11 @@ pub enum PaymentError {
         /// The amount of a transfer to their owners that merges some.
         merge: Option<u64>,
     },
+    /// An earlier step of an offer spends the outputs that this one needs.
+    #[error(
+        "an earlier write of this offer spends the shares that this one needs, and neither can spend the other's change: make them one transfer, or first pay this amount to its own payer"
+    )]
+    OutputShared,
     /// Other payments of the same keys were faster, so many times.
     #[error(
         "other payments spent the chosen outputs {0} times; nothing was paid. Give the key more \

@@ -165,9 +165,9 @@ impl Shards {
             home.link(&self.hop(home, wanted)?.to_ledger, None)?;
         }
         let named = wanted.from.as_ref().map(|name| self.shard(name)).transpose()?;
-        let source = match self.earlier_source(wanted, owners[0])?.or(named) {
+        let source = match self.earlier_source(wanted, keys[0])?.or(named) {
             Some(source) => source,
-            None => self.source(wanted, &owners)?,
+            None => self.source(wanted, &owners, keys[0])?,
         };
         if source.label() == wanted.to_ledger {
             return Err(ShardError::AlreadyThere(source.label()).into());
@@ -203,7 +203,7 @@ impl Shards {
 
     /// The shard that an earlier call with this idempotency key has left, whatever its destination was. The lock
     /// there then compares both calls. A shard that is down is passed over, so that it stops no moves of others.
-    fn earlier_source(&self, wanted: &Move, payer: PublicKey) -> Result<Option<&Client>> {
+    fn earlier_source(&self, wanted: &Move, payer: &SigningKey) -> Result<Option<&Client>> {
         let home = self.home(&wanted.asset)?.index();
         let mut used = Vec::new();
         for shard in &self.0 {
@@ -221,10 +221,10 @@ impl Shards {
 
     /// The hop that reaches the receiver must leave the same shard in every run. That is the home, or for a move to
     /// the home the only shard with enough: a pending lock has not spent its inputs, and a committed one is found.
-    fn source(&self, wanted: &Move, owners: &[PublicKey]) -> Result<&Client> {
+    fn source(&self, wanted: &Move, owners: &[PublicKey], payer: &SigningKey) -> Result<&Client> {
         let home = self.home(&wanted.asset)?;
         let goes_home = wanted.to_ledger == home.label();
-        let has_run = |shard| has_run(shard, wanted, owners[0]);
+        let has_run = |shard| has_run(shard, wanted, payer);
         if let Some(amount) = wanted.amount.filter(|_| !goes_home)
             && (self.covers(home, owners, (wanted.asset, amount))? || has_run(home)?)
         {
@@ -315,9 +315,13 @@ impl Spread<'_> {
 }
 
 /// Whether a shard has committed a transaction with the idempotency key of a move.
-fn has_run(shard: &Client, wanted: &Move, payer: PublicKey) -> Result<bool> {
+fn has_run(shard: &Client, wanted: &Move, payer: &SigningKey) -> Result<bool> {
     let Some(text) = &wanted.idempotency_key else { return Ok(false) };
-    let ask = |it: &Client| it.current_height().and_then(|_| it.has_used(payer, text));
+    let [plain, concealed] = shard.key_forms(payer, text);
+    let ask = |it: &Client| {
+        it.current_height()?;
+        Ok(it.has_used(payer.public(), &plain)? || it.has_used(payer.public(), &concealed)?)
+    };
     shard.agreed_or_proven(EARLIER_RUN, ask).map_err(|it| shard.needed(it))
 }
 

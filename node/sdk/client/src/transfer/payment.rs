@@ -98,12 +98,10 @@ impl Payment {
         Self::named(transfer.clone(), client, owners, keys.first().copied(), name.as_deref(), None)
     }
 
-    /// Whether the hash of its idempotency key would confirm a guess of a sealed value. A move keeps the plain form,
-    /// by which the shards find its source.
+    /// Whether the hash of its idempotency key would confirm a guess of a sealed value.
     fn seals_its_key(&self) -> bool {
         let text = self.transfer.idempotency_key.as_deref();
-        self.transfer.terms.lock.is_none()
-            && text.is_some_and(|text| self.protection.seals_text(&self.metadata, text))
+        text.is_some_and(|text| self.protection.seals_text(&self.metadata, text))
     }
 
     /// Its metadata with another form of its idempotency key.

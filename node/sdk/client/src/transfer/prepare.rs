@@ -7,8 +7,8 @@ use super::{
     wallet::Wallet,
 };
 use crate::{
-    Client, Difference, Error, Height, PaymentError, Prepared, PublicKey, Result, Sent, SigningKey,
-    Unspent,
+    Client, Difference, Error, Height, OutputReference, PaymentError, Prepared, PublicKey, Result,
+    Sent, SigningKey, Unspent,
     idempotency::{Earlier, keys_of},
     outbox::{Content, Template},
     unspent::{can_spend, sum},
@@ -70,14 +70,7 @@ impl Client {
         if let Some(earlier) = payment.earlier(self, Height(0), None)? {
             return Err(PaymentError::AlreadyCommitted(earlier.transaction.id()).into());
         }
-        let wallet = payment.wallet(self);
-        let spent = match &payment.transfer.named[..] {
-            [] => match wallet.choose(payment.amount, payment.room(), true)? {
-                Choice::Spend(spent) => spent,
-                Choice::Merge(outputs) => return Err(too_many(&outputs, payment.room())),
-            },
-            named => wallet.named(named)?,
-        };
+        let spent = payment.inputs(self, true, &[])?;
         let prepared = payment.prepare(&spent, false)?;
         self.note_taken(spent.iter().map(|it| it.spend.output));
         Ok(prepared)
@@ -95,23 +88,46 @@ impl Client {
     }
 }
 
+impl Payment {
+    /// Its named outputs, or else those of [`Wallet::choose_without`]. It merges nothing.
+    pub(crate) fn inputs(
+        &self,
+        client: &Client,
+        may_pool: bool,
+        spent: &[OutputReference],
+    ) -> Result<Vec<Unspent>> {
+        let wallet = self.wallet(client);
+        match &self.transfer.named[..] {
+            [] => match wallet.choose_without(self.amount, self.room(), may_pool, spent)? {
+                Choice::Spend(spent) => Ok(spent),
+                Choice::Merge(outputs) => Err(too_many(&outputs, self.room())),
+            },
+            named => wallet.named(named),
+        }
+    }
+}
+
 impl Transfer {
-    /// `None` unless it has an amount, and leaves the choice of outputs open. The outbox knows only the plain form of
-    /// its key on one shard, so this fails if the ledger has the key otherwise.
+    /// `None` unless it has an amount, and leaves the choice of outputs open. The outbox knows only one form of its key on
+    /// one shard, so this fails if the ledger has the key otherwise.
     pub(crate) fn template(
         &self,
         client: &Client,
         payer: &SigningKey,
     ) -> Result<Option<Template<'_>>> {
         let forms = keys_of(payer.public(), &self.key_forms(client, Some(payer)));
-        for key in forms.iter().skip(1) {
-            if let Some(earlier) = Earlier::find(client, key, Height(0))? {
+        let mut payment = Payment::of(self, client, &[payer.public()], Some(payer))?;
+        if let Some(other) = payment.other_keys.first().copied()
+            && let Some(earlier) = Earlier::find(client, &other, Height(0))?
+        {
+            if other != forms[0] {
                 return Err(earlier.differs(Difference::Metadata));
             }
+            // The outbox compares it with the entry that has the plain form.
+            payment = Payment::of_step(self.clone(), client, vec![payer.public()], None)?;
         }
         client.check_unpaid_elsewhere(self.asset, forms)?;
-        let Payment { amount, metadata, protection, .. } =
-            Payment::of_step(self.clone(), client, vec![payer.public()], None)?;
+        let Payment { amount, metadata, protection, .. } = payment;
         let key = self.idempotency_key.as_deref();
         let content = Content::Asset(self.asset);
         let template = Template { key, content, metadata, shares: self.shares.clone(), protection };
@@ -124,8 +140,22 @@ impl Wallet<'_> {
     /// all that they have, because otherwise it is not known who gives how much. Without `may_pool` it is never
     /// spent, and each output has the first key as an owner.
     pub(crate) fn choose(&self, amount: Option<u64>, room: Room, may_pool: bool) -> Result<Choice> {
+        self.choose_without(amount, room, may_pool, &[])
+    }
+
+    /// The same beside other members of a group, which spend some outputs.
+    fn choose_without(
+        &self,
+        amount: Option<u64>,
+        room: Room,
+        may_pool: bool,
+        spent: &[OutputReference],
+    ) -> Result<Choice> {
         let owners = self.keys;
-        let mut held = self.holdings(amount.filter(|_| owners.len() == 1), room, Height(0))?;
+        let enough = amount.filter(|_| owners.len() == 1 && spent.is_empty());
+        let mut held = self.holdings(enough, room, Height(0))?;
+        held.own.retain(|output| !spent.contains(&output.spend.output));
+        held.shared.retain(|output| !spent.contains(&output.spend.output));
         let mut alone: Vec<Unspent> = Vec::new();
         let is_all = amount == Some(sum(&held.own).saturating_add(sum(&held.shared)));
         if !may_pool {

@@ -1,7 +1,7 @@
 //! Closes an idempotency key, so that no later request can use it.
 //!
 //! The ledger commits one transaction for each payer and key, so a closing competes with the write for that place. It is
-//! a group of attestations of the payer about itself: one for each spelling of the key, and one under a key that no write
+//! a group of attestations of the payer about itself: one for each form of the key, and one under a key that no write
 //! has. The state keeps that mark after an erasure and after pruning. An attestation needs no class.
 
 use super::{
@@ -115,7 +115,8 @@ impl Error {
 impl Client {
     /// `None` while no spelling of the key is used on this shard.
     fn final_key(&self, name: &NamedRequest, payer: &SigningKey) -> Result<Option<FinalKey>> {
-        let wanted = Vec::from_iter(name.in_all_forms(self, payer).wanted_keys(payer.public()));
+        let name = &name.in_all_forms(self, payer);
+        let wanted = Vec::from_iter(name.wanted_keys(payer.public()));
         for (wanted, key_use) in wanted.iter().zip(self.key_uses(&wanted, self.current_height()?)?)
         {
             let Some(key_use) = key_use? else { continue };
@@ -137,6 +138,7 @@ impl Client {
         end: Option<&RequestEnd>,
     ) -> Result<()> {
         let statement = Create::new(CLOSING_DATA).about(Subject::Key(payer.public()));
+        let name = name.in_all_forms(self, payer);
         let spellings = name.wanted_keys(payer.public()).map(|wanted| wanted.key);
         let mut members = Vec::new();
         for key in spellings.chain([name.closing_mark(payer.public())]) {

@@ -42,6 +42,8 @@ pub(super) struct QueuedRequest {
     /// Whether the name is the caller's, and not a random one.
     pub(super) is_named: bool,
     pub(super) terms: Vec<Option<Term>>,
+    /// The keys of the caller's name in each form. The ledger takes them for different keys, so the round keeps them apart.
+    forms: Vec<IdempotencyKey>,
     /// The deadline that its transactions get.
     pub(super) until: Option<u64>,
     /// For each step that is a transfer. Empty until [`Self::complete`] has succeeded.
@@ -93,7 +95,9 @@ impl QueuedRequest {
                 }
             };
             let is_named = lone.is_none() && write.ensure_name();
+            let forms = if is_named { write.key_forms(client) } else { Vec::new() };
             requests.push_back(Self {
+                forms: forms.into_iter().flatten().map(|(_, key)| key).collect(),
                 terms: write.terms(client),
                 write,
                 is_lone_transfer: lone.is_some(),
@@ -125,6 +129,9 @@ impl QueuedRequest {
     pub(super) fn complete(&mut self, client: &Client) -> Result<()> {
         if !self.payments.is_empty() {
             return Ok(());
+        }
+        if self.is_named {
+            self.terms = self.write.terms_to_publish(client)?;
         }
         let WriteRequest { steps, end, .. } = &self.write;
         if end.is_some() || steps.len() > 1 {
@@ -159,7 +166,8 @@ impl QueuedRequest {
         let of_steps = self.write.steps.iter().filter_map(Step::own_key);
         let lone = self.lone_payment().into_iter();
         let forms = lone.flat_map(|payment| payment.key.iter().chain(&payment.other_keys));
-        self.terms.iter().flatten().map(|term| term.key).chain(of_steps).chain(forms.copied())
+        let forms = forms.chain(&self.forms).copied();
+        self.terms.iter().flatten().map(|term| term.key).chain(of_steps).chain(forms)
     }
 
     /// Whether the ledger may have its name. A random one has to be sent first.

@@ -8,7 +8,7 @@ mod remains;
 mod secrets;
 pub(super) mod uses;
 
-use std::{collections::HashSet, sync::Arc};
+use std::sync::Arc;
 
 use cairn_ledger::{idempotency::IdempotencyKey, ids::Hash};
 use ring::hmac;
@@ -85,7 +85,7 @@ impl NamedRequest {
 
     /// The same with the concealed form of its key among the spellings.
     pub(super) fn in_all_forms(&self, client: &Client, payer: &SigningKey) -> Self {
-        let [_, concealed] = client.key_forms(payer, &self.key);
+        let concealed = client.concealed(payer, &self.key);
         let spellings = self.spellings.iter().cloned().chain([concealed]).collect();
         Self { spellings, ..self.clone() }
     }
@@ -138,42 +138,68 @@ impl WriteRequest {
     /// The first step of each signer has the key itself, so the ledger also notices a request that has the same signers
     /// in another order.
     pub(crate) fn terms(&self, client: &Client) -> Vec<Option<Term>> {
-        let Some(name) = &self.name else { return vec![None; self.steps.len()] };
+        self.terms_with(client, |name| self.keys(|_| name.key.clone()))
+    }
+
+    /// The same, with the concealed form of its key if a step seals that text.
+    pub(crate) fn terms_to_publish(&self, client: &Client) -> Result<Vec<Option<Term>>> {
+        if let Some(name) = self.concealable_name() {
+            for step in &self.steps {
+                if step.seals_text(client, &name.key)? {
+                    return Ok(self.terms_with(client, |name| self.concealed_keys(client, name)));
+                }
+            }
+        }
+        Ok(self.terms(client))
+    }
+
+    /// Each form in which the ledger may have its name, in the order in which they count: the spellings, and then the
+    /// concealed form.
+    pub(crate) fn key_forms(&self, client: &Client) -> Vec<StepKeys> {
+        let spellings = self.name.iter().flat_map(|name| &name.spellings);
+        let concealed = self.concealable_name().map(|name| self.concealed_keys(client, name));
+        spellings.map(|text| self.keys(|_| text.clone())).chain(concealed).collect()
+    }
+
+    /// That of a payment, or one that a gateway's caller has spelled. Other names, such as those of events, save the
+    /// second lookup.
+    fn concealable_name(&self) -> Option<&NamedRequest> {
+        let pays = self.steps.iter().any(|step| step.paid_asset().is_some());
+        self.name.as_ref().filter(|name| pays || name.spellings.len() > 1)
+    }
+
+    fn terms_with(
+        &self,
+        client: &Client,
+        keys: impl FnOnce(&NamedRequest) -> StepKeys,
+    ) -> Vec<Option<Term>> {
         let mut terms = vec![None; self.steps.len()];
-        for (at, key) in self.keys(&name.key) {
+        let Some(name) = &self.name else { return terms };
+        for (at, key) in keys(name) {
             let secret = client.0.state.request_secrets.of(self.steps[at].payer());
             terms[at] = Some(Term { key, request: name.hash_with(&key, &secret) });
         }
         terms
     }
 
-    /// Each form in which the ledger may have its name, in the order in which they count: the spellings, and then the
-    /// concealed keys of the steps that pay.
-    pub(crate) fn key_forms(&self, client: &Client) -> Vec<Vec<(usize, IdempotencyKey)>> {
-        let Some(name) = &self.name else { return Vec::new() };
-        let mut forms = Vec::from_iter(name.spellings.iter().map(|text| self.keys(text)));
-        let mut payers = HashSet::new();
-        for (at, step) in self.steps.iter().enumerate() {
-            let payer = step.payer();
-            if step.paid_asset().is_some() && payers.insert(payer.public()) {
-                let [_, concealed] = client.key_forms(payer, &name.key);
-                forms.push(vec![(at, IdempotencyKey::of_text(payer.public(), &concealed))]);
-            }
-        }
-        forms
+    fn concealed_keys(&self, client: &Client, name: &NamedRequest) -> StepKeys {
+        self.keys(|payer| client.concealed(payer, &name.key))
     }
 
-    /// The index and the idempotency key of each step without a key of its own, for one spelling.
-    fn keys(&self, text: &str) -> Vec<(usize, IdempotencyKey)> {
-        let mut keys: Vec<(usize, IdempotencyKey)> = Vec::new();
+    /// The keys for the text that each payer has.
+    fn keys(&self, text_of: impl Fn(&SigningKey) -> String) -> StepKeys {
+        let mut keys = StepKeys::new();
         for (at, step) in self.steps.iter().enumerate().filter(|(_, step)| !step.has_own_key()) {
             let payer = step.payer().public();
             let before = keys.iter().filter(|(_, key)| key.payer == payer).count();
-            keys.push((at, step_key(payer, text, before)));
+            keys.push((at, step_key(payer, &text_of(step.payer()), before)));
         }
         keys
     }
 }
+
+/// The index and the idempotency key of each step without a key of its own.
+type StepKeys = Vec<(usize, IdempotencyKey)>;
 
 /// The key of the step that comes after so many others of its payer.
 pub(super) fn step_key(payer: PublicKey, text: &str, before: usize) -> IdempotencyKey {
@@ -195,9 +221,13 @@ impl Client {
     /// of a payment that seals it. Only the payer can compute that.
     #[doc(hidden)]
     pub fn key_forms(&self, payer: &SigningKey, text: &str) -> [String; 2] {
+        [text.to_owned(), self.concealed(payer, text)]
+    }
+
+    fn concealed(&self, payer: &SigningKey, text: &str) -> String {
         let secret = self.0.state.request_secrets.of(payer);
         let tag = hmac::sign(&secret, format!("cairn/reference/1\n{text}").as_bytes());
-        [text.to_owned(), Hash(tag.as_ref().as_chunks().0[0]).to_string()]
+        Hash(tag.as_ref().as_chunks().0[0]).to_string()
     }
 
     /// What has used the key of each name of a payer, without its other spellings. Nothing is written.
@@ -244,7 +274,7 @@ impl Client {
         let mut uses = self.key_uses(&wanted, min_height)?.into_iter();
         let mut outcomes = Vec::new();
         for (request, layout) in requests.iter().zip(layouts) {
-            let used_steps = |keys: Vec<(usize, IdempotencyKey)>| -> Result<Vec<UsedStep>> {
+            let used_steps = |keys: StepKeys| -> Result<Vec<UsedStep>> {
                 let own = Vec::from_iter(uses.by_ref().take(keys.len()));
                 let mut used = Vec::new();
                 for ((at, key), key_use) in keys.into_iter().zip(own) {
@@ -275,10 +305,16 @@ impl Client {
         for text in &name.spellings {
             wanted.extend(payers.iter().map(|payer| name.wanted(step_key(*payer, text, 0))));
         }
+        for signer in signers {
+            let concealed = self.concealed(signer, &name.key);
+            wanted.push(name.wanted(step_key(signer.public(), &concealed, 0)));
+        }
         let uses = self.key_uses(&wanted, self.current_height()?)?;
         for (at, key_use) in uses.into_iter().enumerate() {
             let Some(key_use) = key_use? else { continue };
-            let hash = name.hash_for(&wanted[at].key, &signers[at % signers.len()]);
+            let signer = &signers[at % signers.len()];
+            let hash = name.hash_for(&wanted[at].key, signer);
+            let name = &name.in_all_forms(self, signer);
             return match &key_use {
                 KeyUse::Stored(earlier) if has_request(&earlier.transaction, &hash) => {
                     self.whole_result(name, &payers, &key_use).map(Some)

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use cairn_ledger::{idempotency::IdempotencyKey, terms::Terms};
+use cairn_seal::free_form;
 
 use super::{Account, Term};
 use crate::{
     AuthorityAct, ClassDefinition, Client, Create, EscrowEnd, FreezeTarget, Prepared, PublicKey,
     RegisterRules, Result, Seals, SigningKey, TransactionId, Transfer, Update,
-    create::KnownClasses, sending::checked_metadata,
+    create::KnownClasses, sealing::has_text, sending::checked_metadata,
 };
 
 /// What one transaction does.
@@ -116,7 +117,27 @@ impl Step {
         }
     }
 
-    /// Its unsigned transaction.
+    /// Whether its transaction would seal a value that is this text, so that the text's hash would confirm a guess.
+    pub(super) fn seals_text(&self, client: &Client, text: &str) -> Result<bool> {
+        let content = match &self.change {
+            Change::Transfer(transfer) => free_form("null", &transfer.metadata),
+            Change::EscrowEnd(end, _) => free_form("null", &end.metadata),
+            Change::Create(creation) => creation.content(),
+            Change::Update(update) => {
+                free_form(update.data.as_deref().unwrap_or("null"), &update.metadata)
+            }
+            _ => return Ok(false),
+        };
+        if !has_text(&content, text) {
+            return Ok(false);
+        }
+        if let Change::Transfer(Transfer { asset, metadata, seals, .. }) = &self.change {
+            return Ok(client.protection_for(asset, metadata, seals)?.seals_text(metadata, text));
+        }
+        Ok(self.prepare(client, None)?.is_some_and(|draft| !has_text(&draft.to_json(), text)))
+    }
+
+    /// Its unsigned transaction, unless it is a transfer.
     pub(crate) fn prepare(&self, client: &Client, term: Option<&Term>) -> Result<Option<Prepared>> {
         self.prepare_until(client, term, None, &mut KnownClasses::default())
     }
@@ -143,10 +164,7 @@ impl Step {
         };
         let unsealed = match &self.change {
             Change::Create(creation) => return create(creation),
-            Change::Transfer(transfer) => {
-                let transfer = transfer.clone().metadata(with_term(&transfer.metadata)?);
-                return client.prepare_own_member(&transfer, self.payer()).map(Some);
-            }
+            Change::Transfer(_) => unreachable!("a transfer is drafted by its `Payment`"),
             Change::Update(update) => {
                 let update = update.clone().metadata(with_term(&update.metadata)?);
                 return client.prepare_update(&update, &signers).map(Some);

@@ -76,12 +76,30 @@ pub(super) fn applied(
     }
     change_seals(call, &mut class)?;
     // A repetition adds nothing.
-    if let Err(unknown) = check_keys(call, former, former_rules)
+    if let Err(refusal) = check_keys(call, former, former_rules)
+        .and_then(|()| check_signer_stays(call, former, &class))
         && call.client.class_version(&class.name, super::version(call))?.is_none()
     {
-        return Err(unknown);
+        return Err(refusal);
     }
     Ok((class, rules))
+}
+
+/// `administrator_addresses` reads like an addition, and replaces the list. Only other parties could undo that.
+fn check_signer_stays(
+    call: &Call<'_>,
+    former: &ClassDefinition,
+    next: &ClassDefinition,
+) -> Result<(), Rejection> {
+    const FIELD: &str = "administrator_addresses";
+    let signer = call.service.accounts.public_key(call.body.required("administrator")?);
+    let leaves = former.administrators.contains(&signer) && !next.administrators.contains(&signer);
+    if !leaves || !call.body.has(FIELD) || call.body.boolean("resign") == Some(true) {
+        return Ok(());
+    }
+    let why = "and `administrators` are the whole list, which lacks `administrator`, so that account could never change \
+               the class again: name it in `administrators`, or give `\"resign\": true`";
+    Err(call.body.rejection(FIELD, ErrorCode::FieldValue, why))
 }
 
 /// Fails if a key that the version before lacks may be mistyped.

@@ -7,7 +7,7 @@ use cairn_client::{
 use super::signer_fields;
 use crate::{
     call::Call,
-    rejection::{INSUFFICIENT_FUNDS, NOT_POSSIBLE, Rejection},
+    rejection::{COSIGNERS_MISSING, INSUFFICIENT_FUNDS, NOT_POSSIBLE, Rejection, SHARES_SCATTERED},
     schema::Fields,
 };
 
@@ -48,7 +48,7 @@ pub(super) fn refusal<'a>(call: &Call<'a>, payments: &[Fields<'a>], error: Error
                 "the shares are owned jointly, and {needed} of their {owners} owners must sign: name further accounts in `cosigners`"
             );
             let field = find(keys, asset).map(|fields| signer_fields(call, fields));
-            in_field_of(Rejection::own(NOT_POSSIBLE, why), field.as_ref(), "cosigners")
+            in_field_of(Rejection::own(COSIGNERS_MISSING, why), field.as_ref(), "cosigners")
         }
         PaymentError::PayerOwnsNothing(_) => {
             let why = "`from` owns none of the shares that its `cosigners` can spend";
@@ -60,9 +60,9 @@ pub(super) fn refusal<'a>(call: &Call<'a>, payments: &[Fields<'a>], error: Error
             match with_scale(sole) {
                 Some((field, scale)) => {
                     let why = format!("{why}: pay at most {} at a time", scale.text(payable));
-                    Rejection::own(NOT_POSSIBLE, why).in_field(&field)
+                    Rejection::own(SHARES_SCATTERED, why).in_field(&field)
                 }
-                None => Rejection::own(NOT_POSSIBLE, format!("{why}: pay less at a time")),
+                None => Rejection::own(SHARES_SCATTERED, format!("{why}: pay less at a time")),
             }
         }
         PaymentError::NeedsMetadata => {

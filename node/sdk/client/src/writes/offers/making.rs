@@ -1,19 +1,17 @@
-//! Makes an offer. The maker first pays each amount to itself, so that the offer has outputs of its own, which the
-//! client's other payments avoid.
-
-use std::sync::Arc;
+//! Makes an offer. It only signs: no output is reshaped for it, because that would change the asset's history although
+//! nobody may accept. The client's other payments spend the outputs of an open offer last.
 
 use cairn_base::clock;
 use cairn_ledger::terms::add_salt;
 
 use super::{OFFER_BYTES_MAX, Offer, OfferError, check_deadline};
 use crate::{
-    Client, Error, ErrorCode, NamedRequest, OutputReference, PaymentError, Prepared, PublicKey,
-    Result, Sent, Shards, SigningKey, Swap, TransactionId, Transfer,
+    Client, Error, OutputReference, PaymentError, Prepared, PublicKey, Result, Sent, Shards, Swap,
+    Transfer,
     exchange::check_size,
     ledger_time::check_future,
-    transfer::total,
-    writes::{Change, RequestEnd, Step, WriteRequest},
+    transfer::{payment::Payment, total},
+    writes::{Change, RequestEnd, Step, Term, WriteRequest},
 };
 
 /// A transfer that another party is asked to sign.
@@ -32,15 +30,6 @@ pub enum Offered {
     Open(Box<Offer>),
     /// An earlier offer of this request is committed, and these are the transactions of its steps.
     Committed(Vec<Sent>),
-}
-
-/// What one key pays of one asset in the steps of an offer.
-struct Reserve {
-    payer: Arc<SigningKey>,
-    /// The first of its transfers.
-    transfer: Transfer,
-    /// The index and the amount of each step.
-    steps: Vec<(usize, u64)>,
 }
 
 impl Client {
@@ -88,7 +77,6 @@ impl Client {
             gather(shards, shard, &mut request)?;
             request = shards.request_on(shard, request)?;
         }
-        shard.reserve(&mut request, until)?;
         self.check_planned_at(request.recoveries_noticed)?;
         shard.sign_offer(&request, theirs, until).map(|offer| Offered::Open(Box::new(offer)))
     }
@@ -112,8 +100,10 @@ impl Client {
     ) -> Result<Offer, OfferError> {
         let mut members = Vec::new();
         let mut own_steps = Vec::new();
-        for (at, (step, term)) in request.steps.iter().zip(request.terms(self)).enumerate() {
-            let member = step.prepare(self, term.as_ref());
+        let mut spent = Vec::new();
+        let terms = request.terms_to_publish(self)?;
+        for (at, (step, term)) in request.steps.iter().zip(terms).enumerate() {
+            let member = self.prepare_offered(step, term.as_ref(), &mut spent);
             if let Some(member) = member.map_err(|error| OfferError::Step(at, error))? {
                 members.push(member);
                 own_steps.push(step);
@@ -136,104 +126,25 @@ impl Client {
         Ok(offer)
     }
 
-    /// Lets each transfer of an amount spend an output that was made for it.
-    fn reserve(&self, request: &mut WriteRequest, until: u64) -> Result<(), OfferError> {
-        for reserve in reserves(&request.steps)? {
-            let first = reserve.steps[0].0;
-            let paid = self.pay_reserve(&reserve, request);
-            let Some(id) = paid.map_err(|error| OfferError::Step(first, error))? else { continue };
-            for (index, (at, _)) in (0..).zip(reserve.steps) {
-                let output = OutputReference { transaction: id, index };
-                self.note_taken_until([output], until);
-                if let Change::Transfer(transfer) = &mut request.steps[at].change {
-                    transfer.named.push(output);
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// The transaction whose first outputs are the reserve. A repetition takes that of the first call while it is
-    /// unspent. `None` if the class requires metadata that the client cannot invent.
-    fn pay_reserve(
+    /// The draft of a step. A transfer chooses as in a request, without the outputs in `spent`, to which it adds its own.
+    fn prepare_offered(
         &self,
-        reserve: &Reserve,
-        offer: &WriteRequest,
-    ) -> Result<Option<TransactionId>> {
-        let payer = reserve.payer.public();
-        let asset = reserve.transfer.asset;
-        let add = |payment: Transfer, (_, amount): &(usize, u64)| payment.to(payer, *amount);
-        let mut payment = reserve.steps.iter().fold(Transfer::of(asset), add);
-        if let Some((metadata, seals)) = reserve.transfer.for_merges()? {
-            payment = payment.merge_metadata(&metadata).metadata(metadata).seals(seals);
-        } else if self.lacks_metadata(&asset)? {
-            match self.blank_metadata(&asset, &reserve.transfer.seals) {
-                Ok((metadata, seals)) => payment = payment.metadata(metadata).seals(seals),
-                Err(Error::Payment(_)) => return Ok(None),
-                Err(error) => return Err(error),
+        step: &Step,
+        term: Option<&Term>,
+        spent: &mut Vec<OutputReference>,
+    ) -> Result<Option<Prepared>> {
+        let Change::Transfer(transfer) = &step.change else { return step.prepare(self, term) };
+        self.check_metadata(&transfer.asset, &transfer.metadata)?;
+        let payment = Payment::of_step(transfer.clone(), self, step.public_keys(), term)?;
+        let inputs = match payment.inputs(self, false, spent) {
+            Err(error) if error.is_short() && payment.inputs(self, false, &[]).is_ok() => {
+                return Err(PaymentError::OutputShared.into());
             }
-        }
-        let pay = |name| {
-            let step = Step::new(Change::Transfer(payment.clone()), Arc::clone(&reserve.payer));
-            let mut request = WriteRequest::new(vec![step], name);
-            request.end.clone_from(&offer.end);
-            // Its outcome does not change who owns what.
-            let sent = self.write(request).map_err(|error| match error {
-                Error::OutcomeUnknown { .. } => PaymentError::MergeFailed(error).into(),
-                error => error,
-            });
-            sent.map(|sent| sent[0])
+            inputs => inputs?,
         };
-        // The keyed hash stands for the key and the request, and reveals neither.
-        let term = offer.terms(self).into_iter().flatten().next();
-        let name =
-            term.map(|term| NamedRequest::new(format!("offer {} {asset}", term.request), ""));
-        let sent = pay(name)?;
-        if sent.resubmitted && !self.is_unspent(reserve, sent.id)? {
-            return pay(None).map(|sent| Some(sent.id));
-        }
-        Ok(Some(sent.id))
+        spent.extend(inputs.iter().map(|input| input.spend.output));
+        payment.prepare(&inputs, false).map(Some)
     }
-
-    fn lacks_metadata(&self, asset: &TransactionId) -> Result<bool> {
-        match self.check_metadata(asset, "null") {
-            Err(error) if error.code() == Some(&ErrorCode::ClassSchema) => Ok(true),
-            checked => checked.map(|()| false),
-        }
-    }
-
-    fn is_unspent(&self, reserve: &Reserve, id: TransactionId) -> Result<bool> {
-        let mut missing = reserve.steps.len();
-        for output in self.unspent(&reserve.payer.public(), Some(&reserve.transfer.asset)) {
-            let OutputReference { transaction, index } = output?.spend.output;
-            missing -= usize::from(transaction == id && (index as usize) < reserve.steps.len());
-            if missing == 0 {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-}
-
-/// A transfer of everything, of named outputs or by several keys has no reserve.
-fn reserves(steps: &[Step]) -> Result<Vec<Reserve>> {
-    let mut reserves: Vec<Reserve> = Vec::new();
-    for (at, Step { change, signers, .. }) in steps.iter().enumerate() {
-        let (Change::Transfer(transfer), [payer]) = (change, &signers[..]) else { continue };
-        let Some(amount) = total(transfer)?.filter(|_| transfer.named.is_empty()) else { continue };
-        let is_same = |reserve: &&mut Reserve| {
-            reserve.payer.public() == payer.public() && reserve.transfer.asset == transfer.asset
-        };
-        match reserves.iter_mut().find(is_same) {
-            Some(reserve) => reserve.steps.push((at, amount)),
-            None => reserves.push(Reserve {
-                payer: Arc::clone(payer),
-                transfer: transfer.clone(),
-                steps: vec![(at, amount)],
-            }),
-        }
-    }
-    Ok(reserves)
 }
 
 /// The shard that a step needs, or one on which the first other party has its side. Each shard has idempotency keys of
