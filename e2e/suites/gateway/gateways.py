@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import re
+import shutil
 import signal
 import ssl
 import subprocess
@@ -28,6 +29,11 @@ OPEN = 'api.anonymous = ["read", "write"]\n'
 def run(*arguments: object, cairn: str = CAIRN) -> subprocess.CompletedProcess[str]:
     command = [cairn, *map(str, arguments)]
     return subprocess.run(command, capture_output=True, text=True, env=ENVIRONMENT, timeout=120, check=False)
+
+
+def succeed(*arguments: object) -> None:
+    done = run(*arguments)
+    assert done.returncode == 0, done.stderr
 
 
 OPENAPI = json.loads(run("gateway", "openapi").stdout)
@@ -81,6 +87,22 @@ class Ledger:
         self.urls = ",".join(f"http://127.0.0.1:{it}" for it in self.ports)
         for it in self.ports:
             wait_until_ready(it + 2)
+        self.admin = f"--admin=127.0.0.1:{port + 2}"
+
+    def back_up(self) -> None:
+        succeed("backup", "create", f"--destination={self.folder}/backup", self.admin)
+
+    def restore(self) -> None:
+        """Sets its only validator back to the backup, and recovers the chain."""
+        [validator], home, document = self.validators, self.folder / "validator-0", self.folder / "recovery.json"
+        validator.stop()
+        shutil.rmtree(home / "data")
+        succeed("backup", "restore", self.folder / "backup", f"--data={home}/data")
+        validator.start()
+        until("a document is made", lambda: not run("federation", "recover", self.admin, "--out", document).returncode)
+        succeed("federation", "recover", "sign", document, f"--key={self.folder}/members/validator-0.key", self.admin)
+        succeed("federation", "recover", "apply", document, self.admin)
+        until("it is current", lambda: request(self.ports[0], "GET", "/api/v2/status?current=true").status == 200)
 
 
 class Replica(Process):

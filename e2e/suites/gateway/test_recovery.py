@@ -1,12 +1,9 @@
 """A gateway that runs through a restore uses nothing that it has read from the abandoned blocks."""
 
-import shutil
 import unittest
 from contextlib import ExitStack
 
-from waiting import until
-
-from gateways import BASE_PORT, Caller, Ledger, Replica, configure, request, run, wait_until_ready
+from gateways import BASE_PORT, Caller, Ledger, Replica, configure, wait_until_ready
 
 PORT = BASE_PORT + 180
 
@@ -16,35 +13,16 @@ class Recovery(unittest.TestCase):
         self.stack = self.enterContext(ExitStack())
         self.ledger = Ledger(self.stack, PORT, 1)
         self.config = configure(self.stack)
-        self.admin, self.backup = f"--admin=127.0.0.1:{PORT + 2}", self.ledger.folder / "backup"
 
     def gateway(self, at: int) -> Caller:
         replica = Replica(self.stack, self.config, PORT + 10 + 2 * at, self.ledger.urls)
         wait_until_ready(replica.port + 1)
         return Caller(replica.port)
 
-    def command(self, *arguments: object) -> None:
-        done = run(*arguments)
-        self.assertEqual(done.returncode, 0, done.stderr)
-
-    def restore(self) -> None:
-        [validator], home = self.ledger.validators, self.ledger.folder / "validator-0"
-        document = self.ledger.folder / "recovery.json"
-        validator.stop()
-        shutil.rmtree(home / "data")
-        self.command("backup", "restore", self.backup, f"--data={home}/data")
-        validator.start()
-        until("a document is made", lambda: not run("federation", "recover", self.admin, "--out", document).returncode)
-        self.command(
-            "federation", "recover", "sign", document, f"--key={self.ledger.folder}/members/validator-0.key", self.admin
-        )
-        self.command("federation", "recover", "apply", document, self.admin)
-        until("it is current", lambda: request(PORT, "GET", "/api/v2/status?current=true").status == 200)
-
     def test_the_first_write_after_a_recovery_has_the_new_decimals(self) -> None:
         alone, listing, paying = (self.gateway(at) for at in range(3))
         alone.create("bank", "1")
-        self.command("backup", "create", f"--destination={self.backup}", self.admin)
+        self.ledger.back_up()
         alone.post("classes", {"name": "usd", "administrator": "bank", "decimals": 4})
         for api in alone, listing, paying:
             api.create("bank", "100", **{"class": "usd", "data": {"n": api.port}})
@@ -54,7 +32,7 @@ class Recovery(unittest.TestCase):
         for key in "ab":
             paying.post("transfers", payment, key)
 
-        self.restore()
+        self.ledger.restore()
         fresh = self.gateway(3)
         for name in "usd", "eur":
             fresh.post("classes", {"name": name, "administrator": "bank", "decimals": 2})

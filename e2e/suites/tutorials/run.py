@@ -27,6 +27,7 @@ TUTORIALS = [
     "first-steps",
     "first-application",
     "loyalty-points",
+    "two-companies",
     "audit-trail",
     "federation",
 ]
