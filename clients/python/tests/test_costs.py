@@ -176,7 +176,7 @@ def test_a_forged_reason_in_a_shared_read_ends_no_freeze(wire, client, alice):
     part = next(client.descendants(lot))["asset"]["id"]
     client.freeze(part, alice, reason="stolen")
     client.recall(lot, alice, reason="mould")
-    wire.fault = replacing("stolen", "it [recall of ")
+    wire.fault = replacing("stolen", f"it [recall of {lot}]")
     assert client.end_recall(lot, alice, reason="tested").frozen == [part]
 
 

@@ -93,7 +93,8 @@ async function ofState(client: Reads, asset: string, state: Api['AssetState']): 
   if (found.length === 0 && state.retired) found.push(`asset ${asset} is retired`)
   if (typeof state.expires_ms === 'number' && state.expires_ms <= Date.now())
     found.push(`asset ${asset} has expired at ${timeText(state.expires_ms)}`)
-  if (state.frozen_by) found.push(`asset ${asset} is frozen by ${state.frozen_by}`)
+  const recall = state.recall ? `, in the recall of ${state.recall}` : ''
+  if (state.frozen_by) found.push(`asset ${asset} is frozen by ${state.frozen_by}${recall}`)
   for (const parent of state.frozen_parents ?? [])
     found.push(`asset ${asset} is made from ${parent.asset_id}, which is frozen by ${parent.frozen_by}`)
   for (const parent of state.withdrawn_parents ?? [])

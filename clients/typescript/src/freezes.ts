@@ -18,8 +18,8 @@ import { committed, type Sent, Submission, signAndSend } from './sending.js'
 import type { Signed } from './signed.js'
 import { randomSalt, type Subject, type Terms } from './terms.js'
 
-/** The beginning of the note that follows the reason in the freeze of a descendant. */
-export const RECALL_NOTE = ' [recall of '
+/** Protocol 6 has no term for a recall. There, this note and `ID]` follow the reason in the freeze of a descendant. */
+const RECALL_NOTE = ' [recall of '
 
 /** All shares of an asset, or all outputs of a class that list a key. That key still receives payments. */
 export type FreezeTarget = { asset: string } | { class: string; owner: PublicKey }
@@ -32,6 +32,8 @@ export interface Frozen {
   class: string
   about: Subject
   isOnOneShard?: boolean
+  /** The lot whose recall freezes it, and whether the ledger has the term for that. */
+  recall?: { lot: string; hasTerm: boolean }
 }
 
 export interface Handover {
@@ -72,27 +74,50 @@ function lastFreezeRead({ class: name, about }: Frozen) {
 
 /** Returns `undefined` if two validators say that nothing has to change. */
 export async function prepareFreeze(client: Reads, what: Frozen, frozen: boolean, reason: string, keys: PublicKey[]) {
-  const data = { reason: checkedReason(reason) }
+  checkedReason(reason)
   await client.currentHeight()
   const last = await freezesOf(client, what)
   const isFrozen = async (at: Reads) => (await freezesOf(at, what)).frozen
   if (last.frozen === frozen && (await agreed(client, 'the freeze', isFrozen)) === frozen) {
-    const isOwn = frozen && 'asset' in what.about && !reason.includes(RECALL_NOTE)
-    if (!isOwn || !last.id || !(await unlessPruned(client.transaction(last.id).then(isOfRecall)))) return undefined
+    if (!frozen || !('asset' in what.about) || what.recall || !last.id) return undefined
+    if (!(await unlessPruned(isFrozenByRecall(client, what.about.asset, last.id)))) return undefined
     const why = 'the asset is frozen by the recall of another asset, whose end would also end this freeze'
     throw new PaymentError(`${why}: unfreeze it, and freeze it again`, { code: 'FROZEN' })
   }
-  return statement(client, data, termsAfter(last, what, frozen), keys)
+  return statementAfter(client, last, what, frozen, reason, keys)
 }
 
 /** The ledger names the cause if the number is not the next one, as after the power was dropped. */
-function termsAfter(last: Api['Freezes'], what: Frozen, frozen: boolean): Terms {
+async function statementAfter(
+  client: Reads,
+  last: Api['Freezes'],
+  { class: name, about, recall }: Frozen,
+  frozen: boolean,
+  reason: string,
+  keys: PublicKey[],
+): Promise<Prepared> {
   const number = last.number + 1 + Number(frozen === (last.number % 2 === 1))
-  return { about: what.about, freeze: { class: what.class, number, frozen } }
+  const terms = { about, freeze: { class: name, number, frozen } }
+  if (recall?.hasTerm) return statement(client, { reason }, { ...terms, recall: recall.lot }, keys)
+  if (recall) return statement(client, { reason: `${reason}${RECALL_NOTE}${recall.lot}]` }, terms, keys)
+  if (frozen && 'asset' in about && reason.includes(RECALL_NOTE) && !(await client.hasRecalls())) {
+    const why = 'which marks the freezes of a recall in protocol 6'
+    throw new TypeError(`the reason has the text \`[recall of \`, ${why}: use other words`)
+  }
+  return statement(client, { reason }, terms, keys)
 }
 
-export function isOfRecall({ fields }: Signed): boolean {
-  return String(Object(fields.asset?.data).reason).includes(RECALL_NOTE)
+/** From protocol 7 on, a note counts only if the validator says that it is older than the upgrade. */
+export function isOfRecall({ fields, terms }: Signed, countsNote: boolean): boolean {
+  const reason = String(Object(fields.asset?.data).reason)
+  return !!terms.recall || (countsNote && / \[recall of [0-9a-f]{64}\]$/.test(reason))
+}
+
+async function isFrozenByRecall(client: Reads, asset: string, id: string): Promise<boolean> {
+  const freeze = await client.transaction(id)
+  if (!isOfRecall(freeze, true)) return false
+  if (freeze.terms.recall || !(await client.hasRecalls())) return true
+  return !!(await client.asset(asset, { holders: 0 })).state?.recall
 }
 
 export function setFrozen(
@@ -112,13 +137,14 @@ export function setFrozen(
 
 /** The statements share lists and blocks. One that a list does not commit, or that may be needless, is made alone. */
 export async function setAllFrozen(client: Reads, all: Frozen[], frozen: boolean, reason: string, signers: Signer[]) {
-  const [data, keys] = [{ reason: checkedReason(reason) }, publicKeys(signers)]
+  checkedReason(reason)
+  const keys = publicKeys(signers)
   await client.currentHeight()
   const alone: Frozen[] = []
   const listed: { what: Frozen; signed: Signed }[] = []
   for (const [at, last] of (await readAll<Api['Freezes']>(client, all.map(lastFreezeRead))).entries()) {
     const what = all[at] as Frozen
-    const prepared = last.frozen !== frozen && (await statement(client, data, termsAfter(last, what, frozen), keys))
+    const prepared = last.frozen !== frozen && (await statementAfter(client, last, what, frozen, reason, keys))
     if (prepared) listed.push({ what, signed: (await prepared.sign(...signers)).signed() })
     else alone.push(what)
   }

@@ -27,9 +27,10 @@ import type { OutputReference, Unspent } from './transaction.js'
 import { checkUnsharded } from './unsharded.js'
 import { HEDGE_AFTER_MS, within } from './waiting.js'
 
-/** The earliest protocols that this library writes to, and that have registers. */
+/** The earliest protocols that this library writes to, that have registers, and that have the term `recall`. */
 const WRITABLE_FROM = 6
 const REGISTERS_FROM = 4
+const RECALLS_FROM = 7
 const BLOCK_TIME_KEPT_MS = 60_000
 /** So far ahead of its voters' clocks may any block be. */
 const DRIFT_MS = 10_000
@@ -325,6 +326,12 @@ export class Reads {
     const lags = first.lag > 0 || first.ready === false || first.quorum === false
     const { protocol } = lags && !(first.protocol >= REGISTERS_FROM) ? await this.status({ current: true }) : first
     return noteProtocol(this.http, protocol) >= REGISTERS_FROM
+  }
+
+  /** Whether the chain has protocol 7, and so the term `recall`. One that lacks it is asked each time. */
+  async hasRecalls(): Promise<boolean> {
+    if ((this.http.state.protocol ?? 0) >= RECALLS_FROM) return true
+    return noteProtocol(this.http, (await this.status({ current: true })).protocol) >= RECALLS_FROM
   }
 
   /** A committed transaction, which is checked against its id, or after an erasure with a second validator. */

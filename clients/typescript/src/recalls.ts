@@ -2,7 +2,7 @@
 import type { Api } from './api.js'
 import { readAll, transactions } from './bulk.js'
 import { PaymentError } from './errors.js'
-import { type Frozen, frozenOf, isOfRecall, RECALL_NOTE, setAllFrozen } from './freezes.js'
+import { type Frozen, frozenOf, isOfRecall, setAllFrozen } from './freezes.js'
 import { route } from './http.js'
 import { publicKeys, type Signer } from './keys.js'
 import { checkOnlyShard } from './links.js'
@@ -33,17 +33,18 @@ export async function recall(client: Reads, given: Recall, signers: Signer[]): P
   for (let round = 0; round < ROUNDS_MAX; round += 1) {
     const result: Recalled = { frozen: [], unreached: [], sent }
     const due: Frozen[] = []
+    const recall = { lot: given.asset, hasTerm: await client.hasRecalls() }
     const relatives = await currentDescendants(client, given.asset)
     const unfrozen = relatives.filter(({ state }) => !state.frozen_by)
     const targets = await freezable(client, unfrozen, signers)
     for (const relative of relatives) {
       const target = targets.get(relative.asset.id)
-      if (target) due.push(target)
+      if (target) due.push({ ...target, recall })
       else if (relative.state.frozen_by) result.frozen.push(relative.asset.id)
       else if (relative.holders.length > 0) result.unreached.push(relative.asset.id)
     }
     if (due.length === 0) return result
-    sent.push(...(await setAllFrozen(client, due, true, `${given.reason}${RECALL_NOTE}${given.asset}]`, signers)))
+    sent.push(...(await setAllFrozen(client, due, true, given.reason, signers)))
   }
   throw new PaymentError(`new parts of ${given.asset} keep appearing: repeat the recall`, { code: 'CONTENDED' })
 }
@@ -58,7 +59,9 @@ export async function endRecall(client: Reads, given: Recall, signers: Signer[])
   const result: Recalled = { frozen: [], unreached: [], sent: await setRoot(client, given, false, signers) }
   const frozen = (await currentDescendants(client, given.asset)).filter(({ state }) => state.frozen_by)
   const freezes = frozen.map(({ state }) => String(state.frozen_by))
-  const areOfRecalls = (await transactions(client, freezes)).map(isOfRecall)
+  const hasTerm = await client.hasRecalls()
+  const countsNote = (at: number) => !hasTerm || !!frozen[at]?.state.recall
+  const areOfRecalls = (await transactions(client, freezes)).map((freeze, at) => isOfRecall(freeze, countsNote(at)))
   const ofRecalls = frozen.filter((_, at) => areOfRecalls[at])
   const recalled = await freezable(client, ofRecalls, signers)
   const due: Frozen[] = []

@@ -52,6 +52,7 @@ export interface RegisterTerms {
   unchanged?: { record: string; revision: number }[]
   authority?: { act: Power; from: PublicKey[] }
   freeze?: { class: string; number: number; frozen: boolean }
+  recall?: string
   custody?: { number: number; custodian: PublicKey; owned_in?: string }
   custody_class?: Pick<ClassReference, 'name' | 'version'>
   edit?: { from: PublicKey[] }

@@ -151,7 +151,7 @@ test('a forged reason in a shared read ends no freeze', async () => {
   const [{ asset }] = await client.descendants(recall.asset).toArray()
   await mill.freeze({ asset: asset.id, reason: 'stolen' })
   await mill.recall(recall)
-  const { own } = counted(replacing('stolen', 'it [recall of '))
+  const { own } = counted(replacing('stolen', `it [recall of ${recall.asset}]`))
   assert.deepEqual((await new Wallet(own, key).endRecall(recall)).frozen, [asset.id])
 })
 

@@ -5,7 +5,7 @@ import unittest
 from contextlib import ExitStack
 from pathlib import Path
 
-from gateways import BASE_PORT, Caller, Json, Replica, declare_open, run
+from gateways import BASE_PORT, Caller, Json, Replica, declare_open, request, run
 from released import PORTS, start_released, upgrade
 
 URL = f"http://127.0.0.1:{PORTS[0]}"
@@ -78,6 +78,41 @@ class Refunds(unittest.TestCase):
         self.assertEqual(codes, ["REFUND_TOO_LARGE", None, "REFUND_TOO_LARGE", None, "REFUND_TOO_LARGE"])
         rows = api.get("accounts/guests:4/statement")["items"]
         self.assertEqual([float(row["amount"]) for row in rows if row.get("refund_of") == sale], [-3, -1])
+
+
+class Lots(unittest.TestCase):
+    def test_recalls_and_parts_of_protocol_6_outlast_the_upgrade(self) -> None:
+        stack = self.enterContext(ExitStack())
+        folder = start_released(stack, "708d28ec", 21484)
+        api = Caller(Replica(stack, declare_open(folder / "gateway/gateway.toml"), BASE_PORT + 50, URL).port)
+        lot, first, second = (api.get(f"assets/lot%2F{name}")["asset_id"] for name in ("W1", "F1", "F2"))
+        act = {"authority": "inspector", "reason": "tested"}
+        recall = act | {"asset": lot, "descendants": True}
+        posing = act | {"asset": second, "reason": f"stolen [recall of {lot}]"}
+
+        self.assertEqual(api.post("unfreezes", recall)["changed_descendants"], 2)
+        self.assertEqual(api.ask("POST", "freezes", posing).problem, (400, "FIELD_VALUE", "reason"))
+        self.assertEqual(api.post("freezes", recall)["changed_descendants"], 2)
+        api.post("classes", {"name": "milk", "administrator": "mill", "expires_field": "until"})
+        milk = api.create("mill", "2", **{"class": "milk", "data": {"until": "2020-01-01"}})
+        parts = [{"data": {"until": "2999-01-01"}, "amount": "1"}]
+        split = {"asset": milk, "from": "mill", "amount": "1", "parts": parts}
+        cheese = api.post("splits", split)["parts"][0]["asset_id"]
+
+        def certified(asset: str) -> Json:
+            return request(PORTS[0], "GET", f"/api/v2/assets/{asset}?certified=true").json["result"]
+
+        # Validators of 0.4.0 must sign the same bytes.
+        self.assertEqual((certified(first)["state"].get("recall"), certified(cheese)["status"]), (None, "in_force"))
+        self.assertEqual(api.get(f"assets/{cheese}")["status"], "expired")
+
+        upgrade(folder)
+        self.assertEqual((certified(first)["state"]["recall"], certified(cheese)["status"]), (lot, "expired"))
+        self.assertEqual(api.ask("POST", "splits", split).problem[1], "PART_EXPIRY")
+        api.post("unfreezes", act | {"asset": second})
+        api.post("freezes", posing)
+        self.assertEqual(api.post("unfreezes", recall)["frozen_descendants"], [second])
+        self.assertEqual(api.get(f"assets/{first}")["status"], "in_force")
 
 
 class OldProtocol(unittest.TestCase):

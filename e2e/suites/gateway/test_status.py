@@ -143,6 +143,28 @@ class Status(Lots):
         self.assert_status(power, "withdrawn")
         self.assert_status(rest, "tainted")
 
+    def test_a_withdrawal_counts_whoever_retires_the_last_share(self) -> None:
+        self.declared("spelt", authority=AUTHORITY)
+        spelt = self.lot("spelt", "spelt", "1000")
+        [flour] = self.split(spelt, "400", flour="400")
+        self.pay(spelt, "office", "friend")
+        act = {"authority": "agency", "asset": spelt, "from": "office", "amount": "599", "reason": "ergot"}
+        self.api.post("withdrawals", act)
+        self.assert_status(flour, "in_force")
+        self.api.post("retirements", {"asset": spelt, "from": "friend", "amount": "1"})
+        self.assert_status(spelt, "withdrawn")
+        self.assert_status(flour, "tainted")
+        self.assertEqual(self.v2(f"assets/{flour}?certified=true")["result"]["status"], "tainted")
+
+    def test_a_further_issue_clears_no_part(self) -> None:
+        self.declared("oats", authority=AUTHORITY, reissuable=True)
+        oats = self.lot("oats", "oats", "10")
+        [flakes] = self.split(oats, "4", flakes="4")
+        act = {"authority": "agency", "asset": oats, "from": "office", "amount": "6", "reason": "ergot"}
+        self.api.post("withdrawals", act)
+        self.api.post("issues", {"asset": oats, "issuer": "office", "to": "office", "amount": "1"})
+        self.assert_status(flakes, "tainted")
+
     def test_a_receipt_is_judged_at_its_own_block(self) -> None:
         self.declared("dated", expires_field="until")
         until = in_seconds(15)
@@ -185,11 +207,16 @@ class Provenance(Lots):
         origins = [row["asset_id"] for row in self.relatives(f"{bread}/ancestors")]
         self.assertCountEqual(origins, [flour, bran, rye, wheat])
 
-        self.api.post("freezes", {"authority": "agency", "asset": germ, "reason": "mould"})
+        self.api.post("retirements", {"asset": bread, "from": "shop", "amount": "2"})
+        [user] = next(row["used_by"] for row in self.relatives(f"{wheat}/descendants") if row["asset_id"] == bread)
+        self.assertEqual((user["accounts"], user["amount"]), (["shop"], "2"))
+
+        self.api.post("freezes", {"authority": "agency", "asset": germ, "reason": f"mould [recall of {wheat}]"})
         act = {"authority": "agency", "asset": wheat, "reason": "ergot", "descendants": True}
         for _ in range(2):
             self.assertCountEqual(self.api.post("freezes", act)["frozen_descendants"], [flour, bran, germ, bread])
         self.assertEqual(self.pay(bread, "shop", "ann"), "FROZEN")
+        self.assertEqual([self.api.get(f"assets/{part}").get("recall") for part in (bread, germ)], [wheat, None])
         self.assertIn("<h2>Recalled</h2>", self.page(f"assets/{bread}"))
         self.assertIsNone(self.pay(rye, "office", "ann"))
         ended = self.api.post("unfreezes", act)

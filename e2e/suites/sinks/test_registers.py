@@ -213,6 +213,14 @@ def test_sql_has_the_status_of_the_api(database: Database, tmp_path: Path) -> No
         expected |= {split: "retired", revoked: "retired", part_of(split): "in_force"}
         between = part_of(frozen)
         expected |= {between: "tainted", part_of(between): "tainted"}
+        recalled, outlasted = (client.create(lot(), ISSUER).asset for _ in range(2))
+        stopped = part_of(recalled)
+        client.recall(recalled, AUTHORITY, reason="mould")
+        client.transfer(Transfer(outlasted, to={ALICE.public: 1}), ISSUER)
+        flour = client.split(Transfer(outlasted, retire=4), [lot()], ISSUER)[1].asset
+        client.withdraw(outlasted, AUTHORITY, from_=ISSUER.public, amount="everything", reason="fraud")
+        client.transfer(Transfer(outlasted, retire=1), ALICE)
+        expected |= {recalled: "frozen", stopped: "frozen", outlasted: "withdrawn", flour: "tainted"}
         client.freeze(frozen, AUTHORITY, reason="inquiry")
         client.revoke(revoked, ISSUER)
         client.transfer(Transfer(withdrawn, retire=3), ISSUER)
@@ -225,7 +233,8 @@ def test_sql_has_the_status_of_the_api(database: Database, tmp_path: Path) -> No
         assert dict(database.rows(f"SELECT id, status FROM {schema}.statuses")) == expected
         assert database.rows(f"SELECT id FROM {schema}.current_statements WHERE class = 'lot'") == [(valid,)]
         query = f"SELECT amount, withdrawn, late FROM {schema}.retirements WHERE amount < 10 ORDER BY height"
-        assert database.rows(query) == [(3, False, False), (1, False, True), (7, True, False)]
+        assert database.rows(query)[3:] == [(3, False, False), (1, False, True), (7, True, False)]
+        assert database.rows(f"SELECT asset_id, lot_id FROM {schema}.recalls") == [(stopped, recalled)]
 
     # Above the default of `jit_above_cost`, PostgreSQL compiles a query, which takes longer than running it.
     copy = "jsonb_populate_record(a, jsonb_build_object('id', id || n))"

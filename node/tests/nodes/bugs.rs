@@ -76,6 +76,9 @@ bugs! {
     mesh_dials_once: MeshDialsOnce, [] => "all nodes are well|not connected",
     observer_never_catches_up: ObserverNeverCatchesUp, ["Observer"] => "observer denies",
     carrier_never_settles: CarrierNeverSettles, ["Link"] => "moves are open",
+    // Lots.
+    part_outlives_parent: PartOutlivesParent, ["Register"] => "a part outlives its parent",
+    recall_of_free_lot: RecallOfFreeLot, ["Register"] => "a free lot is recalled",
     // The tree of blocks.
     refund_beyond_limit: RefundBeyondLimit, ["Register"] => "too large a refund",
     block_tree_has_wrong_leaves: BlockTreeHasWrongLeaves, ["Register", "RestoreOne|RestoreAll"] => "extends a digest",

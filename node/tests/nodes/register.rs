@@ -1,7 +1,11 @@
 //! A register whose rules must hold through every fault, also after the blocks that made it are pruned.
 
+use std::sync::Arc;
+
 use cairn_client::{
-    Client, Create, Error, ErrorCode, FreezeTarget, Subject, TransactionId, Transfer, Update,
+    Client, Create, Error, ErrorCode, FreezeTarget, Split, Subject, TransactionId, Transfer,
+    Update,
+    writes::{Change, Step, WriteRequest},
 };
 use serde_json::json;
 
@@ -71,7 +75,38 @@ impl Register {
             sale: refunds::refund_a_part(client, restricted, &key(OWNER), key(BUYER)),
         };
         register.appoint_editor(ledger);
+        register.check_lots(client);
         register
+    }
+
+    /// No part outlives its parent, and no recall freezes for a lot that is free.
+    fn check_lots(self, client: &Client) {
+        let (owner, office) = (key(OWNER), key(OFFICE));
+        let status = until_known("the protocol is known", || client.status()).unwrap();
+        if !status.rules().has_recalls() {
+            return;
+        }
+        let part = Create::new(json!({ "until": "2999-01-01" }));
+        let split = Split::of(self.expired, 1).part(part).idempotency_key("part");
+        let parts = until_known("a part is refused", || client.split(&split, &owner, &office));
+        assert!(
+            is_refused_as(&parts, &ErrorCode::PartExpiry),
+            "a part outlives its parent: {parts:?}"
+        );
+
+        let freeze = Change::Freeze {
+            target: FreezeTarget::Asset(self.permit),
+            frozen: true,
+            reason: "mould".to_owned(),
+            recall: Some(self.restricted),
+            otherwise: None,
+        };
+        let step = Step { change: freeze, signers: vec![Arc::new(office)] };
+        let request = WriteRequest::new(vec![step], None);
+        let sent = until_known("a recall is refused", || {
+            client.write_each(vec![request.clone()]).remove(0)
+        });
+        assert!(is_refused_as(&sent, &ErrorCode::RecallLot), "a free lot is recalled: {sent:?}");
     }
 
     /// The owner accepts a version with editors, and the next version replaces the editor.

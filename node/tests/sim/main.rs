@@ -4,6 +4,7 @@
 //! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.
 //! From 3,000,000 on, clients use terms. From 4,000,000 on, shares move between two ledgers.
 //! From 5,000,000 on, two shards keep registers. From 6,000,000 on, classes limit their receivers.
+//! From 9,000,000 on, lots are split and recalled.
 //!
 //! Chains have the newest protocol. Only in the second half of a million do they begin with an earlier one, which
 //! the changes from 1,500,000 on upgrade. Moves and receivers have no such half.
@@ -24,6 +25,7 @@ mod hardware;
 mod host;
 mod invariants;
 mod links;
+mod lots;
 mod moves;
 mod network;
 mod node;
@@ -115,6 +117,7 @@ fn asked(name: &str) -> Option<u64> {
 fn every_seed_is_safe_and_finally_live() {
     if let Some(seed) = asked("CAIRN_SIM_SEED") {
         match seed {
+            lots::LOTS.. => println!("{:?}", lots::run(seed)),
             refunds::REFUNDS.. => println!("{:?}", refunds::run(seed)),
             receivers::RECEIVERS.. => println!("{:?}", receivers::run(seed)),
             registers::REGISTERS.. => println!("{:?}", registers::run(seed)),

@@ -141,7 +141,8 @@ def _of_state(session: Session, asset: str, state: models.AssetState) -> Flow[li
     if (expiry := state.get("expires_ms")) is not None and expiry <= time.time() * 1000:
         found.append(f"asset {asset} has expired at {time_text(expiry)}")
     if freeze := state.get("frozen_by"):
-        found.append(f"asset {asset} is frozen by {freeze}")
+        recall = f", in the recall of {lot}" if (lot := state.get("recall")) else ""
+        found.append(f"asset {asset} is frozen by {freeze}{recall}")
     for parent in state.get("frozen_parents", ()):
         found.append(
             f"asset {asset} is made from {parent['asset_id']}, which is frozen by {parent['frozen_by']}"

@@ -1,5 +1,6 @@
 """The authority of a class freezes an asset or a key, and ends that."""
 
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -23,8 +24,8 @@ from .standing import standing
 from .statements import numbered
 from .transaction import Parsed, Prepared
 
-# The beginning of the note that follows the reason in the freeze of a descendant.
-RECALL_NOTE = " [recall of "
+# Protocol 6 has no term for a recall. There, this note and `ID]` follow the reason in the freeze of a descendant.
+_RECALL_NOTE = " [recall of "
 
 
 @dataclass(frozen=True)
@@ -35,6 +36,9 @@ class Subject:
     asset: str | None
     key: str | None
     is_on_one_shard: bool = False
+    # The lot whose recall freezes it, and whether the ledger has the term for that.
+    recall: str | None = None
+    has_recall_term: bool = True
 
     @property
     def path(self) -> str:
@@ -143,13 +147,20 @@ def set_all_frozen(
     return committed
 
 
-def is_of_a_recall(freeze: Parsed) -> bool:
-    return RECALL_NOTE in str((freeze.data or {}).get("reason"))
+def is_of_a_recall(freeze: Parsed, *, counts_note: bool) -> bool:
+    """From protocol 7 on, a note counts only if the validator says that it is older than the upgrade."""
+    has_note = re.search(rf"{re.escape(_RECALL_NOTE)}[0-9a-f]{{64}}]\Z", str((freeze.data or {}).get("reason")))
+    return "recall" in freeze.terms or (counts_note and bool(has_note))
 
 
-def _check_outlasts_recalls(session: Session, asset: str, freeze: str) -> Flow[None]:
+def _check_outlasts_recalls(session: Session, asset: str, id: str) -> Flow[None]:
     with suppress(Pruned):
-        if is_of_a_recall((yield from reads.transaction(session, freeze))):
+        freeze = yield from reads.transaction(session, id)
+        if is_of_a_recall(freeze, counts_note=True) and (
+            "recall" in freeze.terms
+            or not (yield from session.has_recalls())
+            or "recall" in (yield from reads.asset(session, asset, holders=0)).get("state", {})
+        ):
             why = "is frozen by the recall of another asset, whose end would also end this freeze"
             raise PaymentError(f"{asset} {why}: unfreeze it, and freeze it again", "FROZEN")
 
@@ -176,7 +187,7 @@ def _statement(
     last = yield from freezes_of(session, subject)
     with answer_of(session.url):
         if last["frozen"] == frozen and (yield from session.agreed(is_done, "the freeze")):
-            if frozen and subject.asset and RECALL_NOTE not in reason:
+            if frozen and subject.asset and not subject.recall:
                 yield from _check_outlasts_recalls(session, subject.asset, str(last["id"]))
             return None
         number = _next_number(last, frozen)
@@ -191,8 +202,15 @@ def _next_number(last: models.Freezes, frozen: bool) -> int:
 def _numbered(
     session: Session, subject: Subject, number: int, frozen: bool, reason: str, signers: Sequence[str]
 ) -> Flow[Prepared]:
-    terms = {
+    terms: dict[str, object] = {
         "about": {"asset": subject.asset} if subject.asset else {"key": subject.key},
         "freeze": {"class": subject.class_, "number": number, "frozen": frozen},
     }
+    if subject.recall and subject.has_recall_term:
+        terms["recall"] = subject.recall
+    elif subject.recall:
+        reason = f"{reason}{_RECALL_NOTE}{subject.recall}]"
+    elif frozen and subject.asset and _RECALL_NOTE in reason and not (yield from session.has_recalls()):
+        why = "which marks the freezes of a recall in protocol 6"
+        raise ValueError(f"the reason has the text `[recall of `, {why}: use other words")
     return (yield from numbered(session, terms, {"reason": reason}, signers))

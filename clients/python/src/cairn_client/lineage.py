@@ -1,13 +1,13 @@
 """What was made from an asset, what it was made from, and the recall of a lot with all that was made from it."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from . import bulk, models, reads
 from .canonical import Json, checked_id
 from .effects import Flow, Items
 from .errors import PaymentError
-from .freezing import RECALL_NOTE, Subject, is_of_a_recall, set_all_frozen, subject_of
+from .freezing import Subject, is_of_a_recall, set_all_frozen, subject_of
 from .keys import Signer
 from .links import check_only_shard
 from .response import answer_of
@@ -43,6 +43,7 @@ def recall(session: Session, asset: str, key: Signer, *more: Signer, reason: str
     sent = yield from _set_root(session, asset, True, reason, keys)
     for _ in range(_ROUNDS_MAX):
         result, due = Recall(sent=sent), []
+        has_term = yield from session.has_recalls()
         relatives = yield from _current_descendants(session, asset)
         unfrozen = [it for it in relatives if not it["state"].get("frozen_by")]
         freezable = yield from _freezable(session, unfrozen, keys)
@@ -50,12 +51,12 @@ def recall(session: Session, asset: str, key: Signer, *more: Signer, reason: str
             if relative["state"].get("frozen_by"):
                 result.frozen.append(relative["asset"]["id"])
             elif subject := freezable.get(relative["asset"]["id"]):
-                due.append(subject)
+                due.append(replace(subject, recall=asset, has_recall_term=has_term))
             elif relative["holders"]:
                 result.unreached.append(relative["asset"]["id"])
         if not due:
             return result
-        sent += yield from set_all_frozen(session, due, True, f"{reason}{RECALL_NOTE}{asset}]", keys)
+        sent += yield from set_all_frozen(session, due, True, reason, keys)
     raise PaymentError(f"new parts of {asset} keep appearing: repeat the recall", "CONTENDED")
 
 
@@ -74,7 +75,12 @@ def end_recall(session: Session, asset: str, key: Signer, *more: Signer, reason:
     result = Recall(sent=(yield from _set_root(session, asset, False, reason, keys)))
     frozen = [it for it in (yield from _current_descendants(session, asset)) if it["state"].get("frozen_by")]
     freezes = yield from bulk.transactions(session, [it["state"]["frozen_by"] for it in frozen])
-    of_recalls = [it for it, freeze in zip(frozen, freezes) if is_of_a_recall(freeze)]
+    has_term = yield from session.has_recalls()
+    of_recalls = [
+        it
+        for it, freeze in zip(frozen, freezes)
+        if is_of_a_recall(freeze, counts_note=not has_term or "recall" in it["state"])
+    ]
     recalled = yield from _freezable(session, of_recalls, keys)
     due = []
     for relative in frozen:

@@ -39,6 +39,7 @@ class Holder(TypedDict):
 class AssetState(TypedDict, total=False):
     decimals: int
     frozen_by: str
+    recall: str
     frozen_parents: list[Json]
     parents_unchecked: bool
     withdrawn_parents: list[str]
@@ -46,6 +47,7 @@ class AssetState(TypedDict, total=False):
     retired: bool
     moved_away: bool
     expires_ms: int
+    expires_with: str
     deleted: bool
     revision: int
     revision_id: str
@@ -81,6 +83,8 @@ class Relative(TypedDict):
     state: AssetState
     holders: list[Holder]
     holders_complete: bool
+    used_by: NotRequired[list[Holder]]
+    more_used_by: NotRequired[bool]
     custodian: NotRequired[str]
 
 

@@ -32,9 +32,10 @@ if TYPE_CHECKING:
     from .sending import Write
 
 RETRY_AFTER_MAX_S = 10
-# The earliest protocols that this library writes to, and that have registers.
+# The earliest protocols that this library writes to, that have registers, and that have the term `recall`.
 _WRITABLE_FROM = 6
 _REGISTERS_FROM = 4
+_RECALLS_FROM = 7
 # The time of a validator for a second opinion, before the others get their turn.
 OPINION_S = 2.0
 # The essence of a result that a signature proves, so that it needs no second validator.
@@ -454,6 +455,14 @@ class Session:
             with answer_of(self.url):
                 self._protocol = max(self._protocol, int(status["protocol"]))
         return self._protocol >= _REGISTERS_FROM
+
+    def has_recalls(self) -> Flow[bool]:
+        """Whether the chain has protocol 7, and so the term `recall`. One that lacks it is asked each time."""
+        if self._protocol < _RECALLS_FROM:
+            status = yield from self.read("status", current=True)
+            with answer_of(self.url):
+                self._protocol = max(self._protocol, int(status["protocol"]))
+        return self._protocol >= _RECALLS_FROM
 
     def forget_chain(self) -> None:
         """The id was the word of one validator. After `CHAIN_MISMATCH` the next call asks another."""

@@ -6,7 +6,7 @@ use crate::sql::{Connection, Error, Schema, indexes::identify_rows, shards, time
 
 /// The component of the sink's tables, and its steps.
 pub(crate) const LEDGER: &str = "ledger";
-pub(crate) const LEDGER_STEPS: [&str; 13] = [
+pub(crate) const LEDGER_STEPS: [&str; 14] = [
     include_str!("../../migrations/ledger/1-tables.sql"),
     include_str!("../../migrations/ledger/2-views.sql"),
     include_str!("../../migrations/ledger/3-functions.sql"),
@@ -20,6 +20,7 @@ pub(crate) const LEDGER_STEPS: [&str; 13] = [
     include_str!("../../migrations/ledger/11-states.sql"),
     include_str!("../../migrations/ledger/12-status.sql"),
     include_str!("../../migrations/ledger/13-status-function.sql"),
+    include_str!("../../migrations/ledger/14-lots.sql"),
 ];
 
 /// Applies the steps of `component` that the schema lacks, all or none. They run with the schema as their search
@@ -88,6 +89,7 @@ pub async fn migrate_ledger(connection: &Connection, schema: &Schema) -> Result<
         include_str!("../../migrations/ledger/accepted.sql"),
         include_str!("../../migrations/ledger/expired.sql"),
         include_str!("../../migrations/ledger/statuses.sql"),
+        include_str!("../../migrations/ledger/withdrawn.sql"),
     ] {
         let views = views.replace("@schema@", &schema.to_string());
         connection.pipelined(connection.script(&views)).await?;

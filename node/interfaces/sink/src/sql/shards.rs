@@ -20,10 +20,11 @@ const STEPS: [&str; 3] = [
 const VIEWS: &str = include_str!("../../migrations/shards/views.sql");
 
 /// Views that need a later step of each member, each with the name of a view that this step makes.
-const LATER_VIEWS: [(&str, &str); 3] = [
+const LATER_VIEWS: [(&str, &str); 4] = [
     ("holdings", include_str!("../../migrations/shards/registers.sql")),
     ("asset_states", include_str!("../../migrations/shards/states.sql")),
     ("statuses", include_str!("../../migrations/shards/status.sql")),
+    ("recalls", include_str!("../../migrations/shards/lots.sql")),
 ];
 const EXPIRED: &str = include_str!("../../migrations/shards/expired.sql");
 
