@@ -21,7 +21,7 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let Some(terms) = transaction.register_terms() else { return Ok(()) };
         if let Some(refund) = &terms.repays {
-            return self.check_refund(view, transaction, refund);
+            return self.check_next_refund(view, transaction, refund);
         }
         let Some(payment) = terms.reverses else { return Ok(()) };
         let debt = Debt::repaid_by(transaction, payment);
@@ -35,7 +35,7 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    fn check_refund(
+    fn check_next_refund(
         &mut self,
         view: &View,
         transaction: &Parsed,
