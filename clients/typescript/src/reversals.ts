@@ -1,6 +1,5 @@
 // Pays a payment back once, as its receiver or as the authority of its class.
 import { perform } from './acts.js'
-import type { Api } from './api.js'
 import { type Condition, keysOf, uriOf } from './conditions.js'
 import { hasCode, InvalidAnswer, PaymentError } from './errors.js'
 import { senderOf } from './escrows.js'
@@ -28,6 +27,12 @@ interface Reversal {
   asset: string
   receiver: PublicKey
   returned: Share
+}
+
+interface Refunds {
+  number: number
+  total: string
+  last: string | null
 }
 
 interface Repaid {
@@ -124,13 +129,13 @@ async function repaid(
 /** Counts the refunds with the term `repays`. Their limit is what the others have left. */
 async function withRefunds(client: Reads, { id, receiver }: Reversal, found: Repaid): Promise<Repaid> {
   const query = { public_key: receiver }
-  const { number, total, last } = await client.get<Api['Refunds']>(route`transactions/${id}/refunds`, query)
+  const { number, total, last } = await client.get<Refunds>(route`transactions/${id}/refunds`, query)
   const [left, limit] = [found.left - BigInt(total), String(found.left)]
   if (left > 0n) return { ...found, left, repays: { payment: id, number: number + 1, total: limit, limit } }
   const path = route`transactions/${String(last)}`
   const answer = await client.http.read(path, {})
   const refund = await transactionIn(client, path, answer)
-  if (refund.terms.repays?.payment !== id || refund.terms.repays.total !== String(total))
+  if (refund.terms.repays?.payment !== id || refund.terms.repays.total !== total)
     throw new InvalidAnswer(`${answer.url} does not show the last refund of ${id}`)
   return { ...found, left, completion: { ...sentOf(answer.json(), refund), resubmitted: true } }
 }

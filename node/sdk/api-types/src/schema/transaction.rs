@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use utoipa::ToSchema;
 
-use super::{Amount, FreeForm, Hash, Id, PublicKey};
+use super::{FreeForm, Hash, Id, PublicKey};
 use crate::{AttachedFile, Reference};
 
 /// A signed transaction of the BigchainDB 2.0 specification. Clients create it with a library or
@@ -174,8 +174,10 @@ struct Terms {
 struct RepaysTerm {
     payment: Id,
     number: u32,
-    total: Amount,
-    limit: Amount,
+    #[schema(pattern = "^[1-9][0-9]*$")]
+    total: String,
+    #[schema(pattern = "^[1-9][0-9]*$")]
+    limit: String,
 }
 
 /// From protocol 5 on: a revision that an editor of the class signs in place of the owners `from`.
