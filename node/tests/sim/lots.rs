@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::moves::ledger::{Ledger, OK};
 
 /// The first of these seeds.
-pub(crate) const LOTS: u64 = 9_000_000;
+pub(crate) const LOTS: u64 = 10_000_000;
 
 const SEEDS: u64 = 4;
 const BLOCKS: usize = 80;

@@ -4,7 +4,7 @@
 //! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.
 //! From 3,000,000 on, clients use terms. From 4,000,000 on, shares move between two ledgers.
 //! From 5,000,000 on, two shards keep registers. From 6,000,000 on, classes limit their receivers.
-//! From 9,000,000 on, lots are split and recalled.
+//! From 10,000,000 on, lots are split and recalled.
 //!
 //! Chains have the newest protocol. Only in the second half of a million do they begin with an earlier one, which
 //! the changes from 1,500,000 on upgrade. Moves and receivers have no such half.

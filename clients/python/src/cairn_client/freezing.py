@@ -149,7 +149,9 @@ def set_all_frozen(
 
 def is_of_a_recall(freeze: Parsed, *, counts_note: bool) -> bool:
     """From protocol 7 on, a note counts only if the validator says that it is older than the upgrade."""
-    has_note = re.search(rf"{re.escape(_RECALL_NOTE)}[0-9a-f]{{64}}]\Z", str((freeze.data or {}).get("reason")))
+    has_note = re.search(
+        rf"{re.escape(_RECALL_NOTE)}[0-9a-f]{{64}}]\Z", str((freeze.data or {}).get("reason"))
+    )
     return "recall" in freeze.terms or (counts_note and bool(has_note))
 
 
