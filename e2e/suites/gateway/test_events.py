@@ -220,7 +220,7 @@ class Events(Shipping):
         for body in (*broken, short[:-1], json.dumps(short), otlp):
             self.assertEqual(self.counts(self.ship("quoted", body, "seq", "&list=items"))[:2], [0, 0])
         # The erased events have the rule of the first version.
-        self.declared("quoted", version=2, erasure={"by": []})
+        self.declared("quoted", version=2, remove=["erasure"])
         self.assertEqual(self.counts(self.ship("quoted", short[:-2], "seq")), [0, 0, 1])
         found = self.stand_ins("quoted")
         self.assertNotRegex(json.dumps(found), 'SECRET|"salt"')
