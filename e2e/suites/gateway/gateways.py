@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 from contextlib import ExitStack, closing
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
@@ -37,6 +38,10 @@ def succeed(*arguments: object) -> None:
 
 
 OPENAPI = json.loads(run("gateway", "openapi").stdout)
+
+
+def later(seconds: float) -> str:
+    return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
 
 
 def scratch(stack: ExitStack) -> Path:

@@ -5,11 +5,10 @@ import json
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta
 
 from waiting import until
 
-from gateways import BASE_PORT, Answer, Caller, Json, Ledger, Replica, configure, run, scratch
+from gateways import BASE_PORT, Answer, Caller, Json, Ledger, Replica, configure, later, run, scratch
 from gateways import request as ask
 from sharded import ShardedLedger, ShardedReplica
 
@@ -39,10 +38,6 @@ key = "trader"
 accounts = ["buyers:"]
 actions = ["transfer", "external"]
 """
-
-
-def later(seconds: float) -> str:
-    return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
 
 
 class Offers(unittest.TestCase):

@@ -2,6 +2,7 @@
 
 import unittest
 from contextlib import ExitStack
+from hashlib import sha256
 from pathlib import Path
 
 from waiting import until
@@ -112,6 +113,59 @@ class Registers(Base):
         self.declared("again", version=3, administrators=["heir"])
         for key in (None, "a key that the first request lacked"):
             self.assert_repeats(second, self.api.ask("POST", "classes", version, key))
+
+    def test_a_signer_leaves_the_administrators_only_on_request(self) -> None:
+        others = {"administrator_addresses": [run("key", "new").stdout.split()[1] for _ in range(3)], "threshold": 3}
+        self.assertEqual(self.declare("board", **others).problem, (400, "FIELD_VALUE", "administrator_addresses"))
+        self.assertEqual(len(self.declared("board", administrators=["office"], **others)["administrators"]), 4)
+        self.declared("gift")
+        self.assertEqual(self.declare("gift", version=2, **others).status, 400)
+        self.assertEqual(len(self.declared("gift", version=2, resign=True, **others)["administrators"]), 3)
+
+    def test_the_end_of_an_admission_names_another_that_remains(self) -> None:
+        self.declared("trader", admits=True, authority={"account": "judge", "may": ["withdraw"]})
+        admission = {"issuer": "office", "class": "trader", "about": "buyer", "data": {"licence": 1}}
+        first, second, third = (self.api.post("attestations", admission)["asset_id"] for _ in range(3))
+        ruling = {"authority": "judge", "reason": "licence ended"}
+        ends = [(f"{third}/withdraw", ruling), (f"{second}/revoke", {"issuer": "office"}), (f"{first}/withdraw", ruling)]
+        answers = [self.api.post(f"attestations/{path}", body) for path, body in ends]
+        self.assertEqual([answer.get("still_admitted_by") for answer in answers], [second, first, None])
+
+    def test_a_second_asset_of_a_class_stops_only_the_accounts_that_have_it(self) -> None:
+        self.declared("franc")
+        francs = self.api.create("office", "9", **{"class": "franc", "to": "shop"})
+        other = self.api.create("office", "9", **{"class": "franc"})
+        payment = {"asset": "franc", "from": "shop", "to": "ann", "amount": "9"}
+        self.assertEqual(self.api.post("transfers", payment)["asset_id"], francs)
+        self.api.post("transfers", payment | {"asset": other, "from": "office", "to": "shop"})
+        self.assertEqual(self.api.ask("POST", "transfers", payment).problem, (409, "ASSET_AMBIGUOUS", "asset"))
+
+    def test_a_key_that_is_sealed_confirms_no_guess_and_writes_once(self) -> None:
+        self.api.post("accounts/auditor/reader-key", {})
+        asset, seal = self.api.create("payer", "9"), [{"field": "invoice", "readers": ["auditor"]}]
+        payment = {"asset": asset, "from": "payer", "to": "ann", "amount": "1"}
+
+        def sealed(key: str) -> Json:
+            return payment | {"metadata": {"invoice": key}, "seal": seal}
+
+        note = {"create_asset": {"issuer": "ann", "data": {"n": 1}}}
+        for key, path, body in [
+            ("INV-1", "transfers", sealed("INV-1")),
+            ("INV-2", "writes", {"atomic": True, "writes": [note, {"transfer": sealed("inv 2")}]}),
+            ("INV-3", "assets", {"issuer": "payer", "data": {"invoice": "INV-3"}, "seal": seal}),
+        ]:
+            first = self.api.ask("POST", path, body, key)
+            self.assertEqual(first.status, 200, first.text)
+            for account in ("payer", "ann"):
+                address = self.api.get(f"accounts/{account}")["address"]
+                guess = f"/api/v2/idempotency-keys/{address}/{sha256(key.encode()).hexdigest()}"
+                self.assertEqual(request(self.ledger.ports[0], "GET", guess).status, 404, path)
+            self.assertEqual(self.api.ask("POST", path, body, key).headers["Idempotent-Replayed"], "true")
+            self.assertEqual(self.api.ask("POST", "transfers", payment, key).problem[1], "IDEMPOTENCY_KEY_USED")
+            self.assertFalse(self.api.post("accounts/payer/closed-keys", {"key": key})["closed"])
+        both = [{"transfer": it, "idempotency_key": "INV-4"} for it in (sealed("INV-4"), payment)]
+        self.assertEqual(self.api.post("writes", {"atomic": False, "writes": both})["failed"], 1)
+        self.assertEqual(self.api.balances(asset, "ann"), ["3"])
 
     def test_a_name_means_its_asset(self) -> None:
         self.declared("gem", unique=["serial"])
