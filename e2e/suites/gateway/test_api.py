@@ -4,18 +4,14 @@ import json
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta, timezone
+from datetime import datetime, timedelta, timezone
 
 from waiting import until
 
-from gateways import BASE_PORT, Caller, Json, Process, Replica, declare_open, request, run, scratch
+from gateways import BASE_PORT, Caller, Json, Process, Replica, declare_open, later, request, run, scratch
 
 BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 KEY_USED = (409, "IDEMPOTENCY_KEY_USED", "Idempotency-Key")
-
-
-def later(seconds: int) -> str:
-    return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
 
 
 def payment(asset: str, payer: str, to: str, amount: str, **more: Json) -> Json:
@@ -302,9 +298,7 @@ class Api(unittest.TestCase):
             seed = 58 * seed + BASE58.index(digit)
         (self.folder / "kms.der").write_bytes(bytes.fromhex(f"302e020100300506032b657004220420{seed:064x}"))
         sign = "echo >>calls; cat >message; openssl pkeyutl -sign -rawin -keyform DER -inkey kms.der -in message"
-        file.write_text(
-            f'public_key = "{self.api.open("kms")["public_key"]}"\ncommand = ["sh", "-c", "{sign}"]\n'
-        )
+        file.write_text(f'public_key = "{self.api.open("kms")["public_key"]}"\ncommand = ["sh", "-c", "{sign}"]\n')
         config.write_text((self.folder / "gateway.toml").read_text() + '[accounts]\nkms = "kms.key"\n')
         moved = Caller(Replica(self.enterContext(ExitStack()), config, BASE_PORT + 14, self.url).port)
         with ThreadPoolExecutor(20) as pool:

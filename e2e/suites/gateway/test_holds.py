@@ -5,11 +5,10 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta
 
 from waiting import until
 
-from gateways import BASE_PORT, Answer, Caller, Json, Ledger, Replica, configure, request, run, wait_until_ready
+from gateways import BASE_PORT, Answer, Caller, Json, Ledger, Replica, configure, later, request, run, wait_until_ready
 from sharded import ShardedLedger, ShardedReplica
 
 PORT = BASE_PORT + 170
@@ -20,10 +19,6 @@ GRANTS = {
     "shop": 'accounts = ["shop"]\nrecipients = ["guest", "customers:"]\nactions = ["read", "transfer", "hold"]',
     "stranger": 'accounts = ["stranger"]\nactions = ["read", "transfer"]',
 }
-
-
-def later(seconds: int) -> str:
-    return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
 
 
 class Case(unittest.TestCase):

@@ -168,7 +168,9 @@ class Offers(unittest.TestCase):
 
         def state() -> list[Json]:
             paths = [f"accounts/{owner}/balances?asset={work}" for owner in joint["accounts"]]
-            return [self.sellers.get(path) for path in (*paths, f"assets/{work}/history", f"assets/{self.gold}/history")]
+            return [
+                self.sellers.get(path) for path in (*paths, f"assets/{work}/history", f"assets/{self.gold}/history")
+            ]
 
         before = state()
         for asset, amount in [(work, "100"), (work, "40"), (self.gold, "2")]:

@@ -127,7 +127,11 @@ class Registers(Base):
         admission = {"issuer": "office", "class": "trader", "about": "buyer", "data": {"licence": 1}}
         first, second, third = (self.api.post("attestations", admission)["asset_id"] for _ in range(3))
         ruling = {"authority": "judge", "reason": "licence ended"}
-        ends = [(f"{third}/withdraw", ruling), (f"{second}/revoke", {"issuer": "office"}), (f"{first}/withdraw", ruling)]
+        ends = [
+            (f"{third}/withdraw", ruling),
+            (f"{second}/revoke", {"issuer": "office"}),
+            (f"{first}/withdraw", ruling),
+        ]
         answers = [self.api.post(f"attestations/{path}", body) for path, body in ends]
         self.assertEqual([answer.get("still_admitted_by") for answer in answers], [second, first, None])
 

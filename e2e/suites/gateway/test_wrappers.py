@@ -15,7 +15,7 @@ ROUTES = {
     for method, operation in operations.items()
 }
 # The ledger takes these in no group.
-LONERS = ("declare_class", "hand_over", "freeze", "reassign", "withdraw")
+LONERS = ("declare_class", "freeze", "reassign", "withdraw")
 
 # The name of a write, its fields, and the paths that show its effect.
 Case = tuple[str, Json, list[str]]
@@ -65,10 +65,19 @@ class Wrappers(unittest.TestCase):
 
         def merge(a: str, b: str) -> Case:
             parents = [{"asset": api.create(a, "10"), "amount": "3"} for _ in range(2)]
-            return "merge", {"from": a, "parents": parents, "parts": [{"data": {"n": 1}, "amount": "1", "to": b}]}, balances(a, b)
+            return (
+                "merge",
+                {"from": a, "parents": parents, "parts": [{"data": {"n": 1}, "amount": "1", "to": b}]},
+                balances(a, b),
+            )
 
         def split(a: str, b: str) -> Case:
-            fields = {"asset": api.create(a, "10"), "from": a, "amount": "3", "parts": [{"data": {"n": 1}, "amount": "1", "to": b}]}
+            fields = {
+                "asset": api.create(a, "10"),
+                "from": a,
+                "amount": "3",
+                "parts": [{"data": {"n": 1}, "amount": "1", "to": b}],
+            }
             return "split", fields, balances(a, b)
 
         def ending(kind: str, **more: Json) -> Callable[[str, str], Case]:
@@ -113,7 +122,11 @@ class Wrappers(unittest.TestCase):
             "split": split,
             "merge": merge,
             "create": lambda a, b: ("create_asset", {"issuer": a, "data": {"n": 1}, "to": b} | sealed, balances(b)),
-            "issue": lambda a, b: ("issue", {"asset": coin(a), "issuer": "office", "to": b, "amount": "4"}, balances(b)),
+            "issue": lambda a, b: (
+                "issue",
+                {"asset": coin(a), "issuer": "office", "to": b, "amount": "4"},
+                balances(b),
+            ),
             "attest": lambda a, b: ("attest", {"issuer": a, "about": b, "data": {"n": 1}}, []),
             "revoke": revocation,
             "record": lambda a, _: ("create_record", {"class": "car", "owner": "office", "data": {"n": a}}, []),

@@ -229,6 +229,19 @@ def test_the_key_of_a_sealed_payment_gets_no_entry(shop: Shop, tmp_path: Path) -
         shop.add(plain)
 
 
+def test_an_entry_conceals_a_key_that_it_seals(shop: Shop, tmp_path: Path) -> None:
+    shop.client.publish_reader_key(ReaderKeys.add_to(tmp_path / "reader"), shop.key)
+    plain = shop.payment(5)
+    sealed = replace(plain, metadata={"for": plain.idempotency_key}, seal={"for": [shop.key.public]})
+    entry = shop.commit_both(sealed)
+    published = shop.database.rows("SELECT idempotency_key FROM cairn.transactions WHERE id = %s", entry.id)
+    assert published != [(sha256(entry.key.encode()).hexdigest(),)]
+    assert not shop.add(sealed).is_new
+    shop.database.rows("DELETE FROM cairn.outbox WHERE key = %s", entry.key)
+    shop.database.rows("SELECT cairn.adopt(%s, %s)", entry.key, entry.id)
+    assert (shop.add(sealed).is_new, shop.paid()) == (False, 5)
+
+
 def test_an_output_with_another_condition_is_not_chosen(shop: Shop) -> None:
     shop.client.transfer(Transfer(shop.asset, to=[(Threshold(1, [shop.key.public]), 90)]), shop.key)
     shop.commit_both(shop.payment(10))

@@ -65,6 +65,18 @@ fn a_bare_key_is_paid_only_if_somebody_knows_it() {
 }
 
 #[test]
+fn the_signers_leave_the_administrators_only_on_request() {
+    let market = Market::open("guesses-administrators");
+    let others = "--administrator b,c --threshold 2";
+    market.run("class create eur");
+    for line in [format!("class create bond {others}"), format!("class update eur {others}")] {
+        market.refuses(&line, "add --yes to hand it over");
+        market.run(&format!("{line} --yes"));
+    }
+    market.run(&format!("class create bond {others}"));
+}
+
+#[test]
 fn several_shares_need_an_amount_or_the_word_all() {
     let market = Market::open("guesses-amounts");
     market.run("class create eur --authority c");

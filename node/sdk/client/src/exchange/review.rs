@@ -144,7 +144,13 @@ impl Client {
         let origin = |id| {
             let spent = inputs.iter().filter(|it| it.asset == id);
             let owners: Vec<_> = spent.filter_map(|it| it.spend.owners.first().copied()).collect();
-            Ok((id, self.origin_or_state(&id, &owners)?))
+            match self.origin_or_state(&id, &owners) {
+                // A member may revoke an attestation.
+                Err(Error::Terms(cause)) if matches!(*cause, TermsError::NoShares(_)) => {
+                    Ok((id, self.origin_of_attestation(&id)?.ok_or(Error::Terms(cause))?))
+                }
+                origin => Ok((id, origin?)),
+            }
         };
         let assets = assets.into_iter().map(origin).collect::<Result<_>>()?;
         // Reads never go back, so in this order the group cannot be taken for its own rival.

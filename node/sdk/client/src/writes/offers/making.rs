@@ -10,7 +10,10 @@ use crate::{
     Transfer,
     exchange::check_size,
     ledger_time::check_future,
-    transfer::{payment::Payment, total},
+    transfer::{
+        payment::{Payment, parsed},
+        total,
+    },
     writes::{Change, RequestEnd, Step, Term, WriteRequest},
 };
 
@@ -106,7 +109,7 @@ impl Client {
             let member = self.prepare_offered(step, term.as_ref(), &mut spent);
             if let Some(member) = member.map_err(|error| OfferError::Step(at, error))? {
                 members.push(member);
-                own_steps.push(step);
+                own_steps.push((at, step));
             }
         }
         members.extend(theirs);
@@ -119,8 +122,11 @@ impl Client {
         offer.check_open()?;
         RequestEnd::check(request.end.as_ref())?;
         let group = &mut offer.review.group;
-        for (at, step) in own_steps.into_iter().enumerate() {
-            group.sign_member(at, &step.keys())?;
+        for (member, (at, step)) in own_steps.into_iter().enumerate() {
+            group.sign_member(member, &step.keys())?;
+            // Otherwise only the other party would learn that the ledger takes this step in no group.
+            let signed = group.members().nth(member).and_then(Prepared::signed);
+            signed.map(parsed).transpose().map_err(|error| OfferError::Step(at, error))?;
             self.note_taken_until(group.spent_by(&step.public_keys()), until);
         }
         Ok(offer)
@@ -134,7 +140,9 @@ impl Client {
         spent: &mut Vec<OutputReference>,
     ) -> Result<Option<Prepared>> {
         let Change::Transfer(transfer) = &step.change else { return step.prepare(self, term) };
-        self.check_metadata(&transfer.asset, &transfer.metadata)?;
+        if transfer.named.is_empty() {
+            self.check_metadata(&transfer.asset, &transfer.metadata)?;
+        }
         let payment = Payment::of_step(transfer.clone(), self, step.public_keys(), term)?;
         let inputs = match payment.inputs(self, false, spent) {
             Err(error) if error.is_short() && payment.inputs(self, false, &[]).is_ok() => {
