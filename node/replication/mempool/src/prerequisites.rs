@@ -15,7 +15,7 @@ use cairn_ledger::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Prerequisite {
     /// A transaction whose id the other one names: the one whose output it spends, the CREATE of its asset or of the
-    /// asset in its term `about`, or the delivery that proves its move.
+    /// asset in its term `about`, the delivery that proves its move, or the allowance that it uses.
     Transaction(TransactionId),
     /// The declaration of one version of a class, named by its key in the registry. Such keys have the form of outputs.
     Class(OutputReference),
@@ -32,7 +32,8 @@ impl Prerequisite {
             Some(Subject::Key(_)) | None => None,
         };
         let delivery = transaction.payout().and_then(|payout| payout.delivery);
-        let ids = spent.chain(asset).chain(subject).chain(delivery);
+        let allowance = transaction.allowance_use().map(|used| used.id);
+        let ids = spent.chain(asset).chain(subject).chain(delivery).chain(allowance);
         ids.map(Self::Transaction).chain(Self::class_required_by(transaction))
     }
 
@@ -64,13 +65,14 @@ impl Prerequisite {
 
     /// Whether a missing prerequisite can be the cause of the refusal with this number.
     pub fn may_cause(refusal_number: u16) -> bool {
-        const RULES: [Rule; 6] = [
+        const RULES: [Rule; 7] = [
             Rule::ClassUnknown,
             Rule::ClassVersion,
             // An asset whose CREATE is still pending counts as an asset without a class.
             Rule::ClassMismatch,
             Rule::SubjectUnknown,
             Rule::MoveUnproven,
+            Rule::AllowanceUnknown,
             // The transaction with the previous tally may be pending. It is no `Prerequisite` itself, so this helps
             // only while another prerequisite is pending too.
             Rule::MoveTally,

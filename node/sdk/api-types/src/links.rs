@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 #[doc(hidden)]
-pub use self::notices::{KnownClasses, NoticePage, NoticeRequest};
+pub use self::notices::{KnownClasses, KnownReplacements, ListedKey, NoticePage, NoticeRequest};
 use crate::{PolicyVoter, schema};
 
 /// The links of a ledger.

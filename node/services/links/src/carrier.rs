@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_api_types::links::{Carried, KnownClasses, NoticeRequest};
+use cairn_api_types::links::{Carried, KnownClasses, KnownReplacements, NoticeRequest};
 use cairn_base::{
     backoff::Backoff,
     clock::{Stopwatch, random, steady_ms},
@@ -123,13 +123,17 @@ impl Carrier {
         let mut source = self.duty.rank as usize % self.sources.len();
         let mut failures = 0;
         let mut open_from = vec![Height(0); self.sources.len()];
+        // Each source has a position of its own in the list of replaced keys, so that one cannot hide a key for good.
+        let mut replacements = vec![KnownReplacements::default(); self.sources.len()];
         // All validators begin at once, and would all deliver the classes of a new link.
         sleep(TICK * self.duty.rank).await;
         let mut at_source = Stopwatch::start();
         loop {
             let begins = self.rank() == 0 && self.following.borrow().is_none();
             let age_ms = if begins { 0 } else { self.overdue_after_ms() };
-            let swept = self.sweep(source, age_ms, open_from[source]).await;
+            let position = replacements[source].after;
+            let swept =
+                self.sweep(source, age_ms, open_from[source], &mut replacements[source]).await;
             let mut pause = self.sweep_interval();
             match self.noted(source, swept) {
                 Some(Swept { delivered, next, next_open }) => {
@@ -141,7 +145,7 @@ impl Carrier {
                         self.take_over();
                     }
                     failures = if delivered.has_failed { failures + 1 } else { 0 };
-                    if has_worked {
+                    if has_worked || replacements[source].after != position {
                         if at_source.elapsed() < STAY_MAX {
                             continue;
                         }
@@ -177,10 +181,11 @@ impl Carrier {
         source: usize,
         age_ms: u64,
         open_from: Height,
+        replacements: &mut KnownReplacements,
     ) -> Result<Swept, CarryError> {
         let Self { linker, duty: Duty { link, .. }, .. } = self;
         let request = NoticeRequest {
-            classes: self.known_classes().await?,
+            classes: self.known_classes(replacements).await?,
             moves: self.own_moves(age_ms),
             open_for_ms: Some(age_ms),
             open_from,
@@ -194,6 +199,7 @@ impl Carrier {
         let next = page.next;
         let next_open = page.next_open;
         let is_linked = page.is_linked;
+        let listed = page.replaced.clone();
         self.counterpart.health.lock().answered(page);
         let answered =
             page.evidence.iter().flat_map(|it| &it.notices).filter_map(|it| it.notice.record());
@@ -201,6 +207,7 @@ impl Carrier {
         let unanswered =
             request.moves.into_iter().filter(|it| !answered.contains(&it.lock)).collect();
         let delivered = linker.deliver(verified).await?;
+        *replacements = linker.next_replacements(replacements.after, listed).await?;
         let grace_ms = age_ms + if is_linked { OVERDUE_MS } else { 0 };
         let problem = self.declare_expiry(source, unanswered, grace_ms).await.err();
         self.counterpart.health.lock().problem = problem.or(delivered.carried.problem.clone());
@@ -217,13 +224,22 @@ impl Carrier {
         due.take(NAMED_MAX).map(|it| it.record.clone()).collect()
     }
 
-    async fn known_classes(&self) -> Result<Option<KnownClasses>, CarryError> {
+    async fn known_classes(
+        &self,
+        replacements: &KnownReplacements,
+    ) -> Result<Option<KnownClasses>, CarryError> {
         if !self.duty.link.classes {
             return Ok(None);
         }
         let policy =
             self.linker.blocking(|it| it.in_registry(|it, view| it.policy(view).number)).await?;
-        Ok(Some(KnownClasses { versions: self.linker.index.lock().classes.clone(), policy }))
+        let inherits = self.linker.node.query.electorate().rules().delegates_signing();
+        let versions = self.linker.index.lock().classes.clone();
+        Ok(Some(KnownClasses {
+            versions,
+            policy,
+            replacements: inherits.then(|| replacements.clone()),
+        }))
     }
 
     /// A ledger without an open link has no carrier that would say that a move has expired.

@@ -218,9 +218,13 @@ impl Linker {
         let counterpart = self.counterpart(link.chain);
         let now_ms = steady_ms();
         let mut evidence = evidence.to_vec();
-        evidence
-            .iter_mut()
-            .for_each(|it| it.notices.retain(|it| !self.is_known_expired(&it.notice, now_ms)));
+        // An earlier protocol would refuse a replacement. The sweeps after the upgrade find it.
+        let inherits = self.node.query.electorate().rules().delegates_signing();
+        let is_wanted = |notice: &Notice| {
+            !self.is_known_expired(notice, now_ms)
+                && (inherits || !matches!(notice, Notice::Replaced(_)))
+        };
+        evidence.iter_mut().for_each(|it| it.notices.retain(|it| is_wanted(&it.notice)));
         if planted!(CarrierNeverSettles) {
             evidence
                 .iter_mut()

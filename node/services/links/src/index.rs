@@ -1,5 +1,5 @@
-//! What the state cannot list: the open moves, the names of classes, the blocks that announce facts again, and the
-//! validators of linked ledgers.
+//! What the state cannot list: the open moves, the names of classes, the replaced keys, the blocks that announce facts
+//! again, and the validators of linked ledgers.
 //!
 //! Blocks can be added in any order. The file spares a start from reading them again, and outlives pruned ones.
 
@@ -15,7 +15,7 @@ use cairn_ledger::{
     block::{Header, Lineage},
     class::Class,
     encoding::Reader,
-    ids::{BlockId, ChainId, Hash, Height, OutputReference},
+    ids::{BlockId, ChainId, Hash, Height, OutputReference, PublicKey},
     link::{Link, Move, Notice, from_text, to_text},
     policy::Policy,
     registry::{class_key, policy_key},
@@ -74,6 +74,12 @@ pub(crate) struct Index {
     pub(crate) open: BTreeMap<Hash, OpenMove>,
     /// The latest known version of each class.
     pub(crate) classes: BTreeMap<String, u32>,
+    /// The block that has replaced each key.
+    #[serde(default)]
+    pub(crate) replaced: BTreeMap<PublicKey, Height>,
+    /// The state has given the replacements of the lost blocks up to this one.
+    #[serde(default)]
+    pub(crate) replaced_read_to: Height,
     /// The encoded validators that each link names by their hash. The proof of a recovery needs them, and a
     /// restored ledger may have forgotten them.
     #[serde(default)]
@@ -145,7 +151,8 @@ impl Index {
             Notice::Class(text) => {
                 Class::parse(text).into_iter().for_each(|it| self.add_class(it.name, it.version));
             }
-            Notice::Arrived(_) | Notice::Expired(_) | Notice::Policy(_) | Notice::Replaced(_) => {}
+            Notice::Replaced(replacement) => self.add_replaced(replacement.key, height),
+            Notice::Arrived(_) | Notice::Expired(_) | Notice::Policy(_) => {}
         }
     }
 

@@ -8,6 +8,7 @@
 //! | `scan`, `index` | read each block once, for open moves and the names of classes |
 //! | `evidence` | the Merkle paths of a block's notices, computed once |
 //! | `serve`, `restate` | answer the other ledger; announce a fact again if no block proves it any more |
+//! | `replacements` | the list by which a shard finds the replaced keys that it lacks |
 //! | `sources` | requests to the other ledger |
 //! | `carrier` | decides which validator requests notices, and when |
 //! | `verify`, `deliver` | check a page of notices, and get its transactions committed |
@@ -24,6 +25,7 @@ mod evidence;
 mod file;
 mod index;
 mod pace;
+mod replacements;
 mod reports;
 mod restate;
 mod scan;
@@ -49,7 +51,7 @@ use cairn_ledger::{
 };
 use cairn_mempool::Mempool;
 use cairn_query::Query;
-use cairn_store::{StoreError, StoreReader};
+use cairn_store::{Store, StoreError, StoreReader};
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -71,7 +73,9 @@ const LOG_TARGET: &str = "cairn_node::links";
 pub struct LinkerParts {
     /// The blocks and the state.
     pub store: Arc<dyn StoreReader>,
-    /// The reader of that store.
+    /// The node's own store, whose snapshot has all rows of the state.
+    pub state: Arc<dyn Store>,
+    /// The reader of the blocks and the state.
     pub query: Arc<Query>,
     /// Takes the transactions of the carriers.
     pub mempool: Arc<Mempool>,

@@ -34,7 +34,7 @@ pub(crate) struct Restatement {
 }
 
 impl Restatement {
-    /// The others are bounded by the moves under way and the classes.
+    /// The others are bounded by the moves under way, the classes and the replaced keys.
     fn is_limited(&self) -> bool {
         self.proven_at.is_some()
             || matches!(&self.notice, Notice::Arrived(it) if it.until < steady_ms())

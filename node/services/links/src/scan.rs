@@ -188,6 +188,9 @@ impl Linker {
         let mut checked = Stopwatch::start();
         loop {
             let has_more = self.blocking(Self::backfill).await;
+            if !has_more && let Err(error) = self.blocking(Self::read_lost_replacements).await {
+                tracing::debug!(target: LOG_TARGET, %error, "the replaced keys were not read from the state");
+            }
             if !has_more || checked.elapsed() > TICK {
                 self.blocking(Self::remove_ended).await;
                 checked = Stopwatch::start();
@@ -243,7 +246,8 @@ impl Linker {
             let progress = {
                 let index = self.index.lock();
                 index.needed_from.map(|from| {
-                    (from, index.scanned, index.unread.clone(), index.validators.clone())
+                    let read = (index.scanned, index.replaced_read_to);
+                    (from, read, index.unread.clone(), index.validators.clone())
                 })
             };
             if progress != saved {

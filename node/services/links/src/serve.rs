@@ -6,13 +6,14 @@ use std::{
     time::Duration,
 };
 
-use cairn_api_types::links::{KnownClasses, NoticePage, NoticeRequest};
+use cairn_api_types::links::{KnownClasses, KnownReplacements, NoticePage, NoticeRequest};
 use cairn_base::clock::{Stopwatch, unix_ms};
 use cairn_ledger::{
     block::Lineage,
     ids::{Hash, Height, OutputReference, TransactionId},
     link::{Certified, Evidence, LinkProof, Move, Notice},
     registry::{class_key, policy_key},
+    signers::{Replacement, replacement_key},
 };
 use cairn_store::{Located, StoreError};
 use tokio::time::timeout;
@@ -124,7 +125,10 @@ impl<'a> PageBuilder<'a> {
         builder.add_named()?;
         request.open_for_ms.iter().try_for_each(|age_ms| builder.add_open(*age_ms))?;
         match request.from {
-            Some(from) => builder.add_from(from.max(Height(1)))?,
+            Some(from) => {
+                let is_shard = link.as_ref().is_some_and(|it| it.shard);
+                builder.add_from(from.max(Height(1)), is_shard)?;
+            }
             None => builder.add_heads()?,
         }
         let Self { mut page, mut unproven, .. } = builder;
@@ -178,14 +182,17 @@ impl<'a> PageBuilder<'a> {
         Ok(())
     }
 
-    fn add_from(&mut self, from: Height) -> Result<(), StoreError> {
+    /// Only a shard gets replacements. Another ledger has no use for them, and its program may not know them.
+    fn add_from(&mut self, from: Height, is_shard: bool) -> Result<(), StoreError> {
         let to = self.request.to;
         let mut blocks = 0;
         let mut notices = 0;
         self.page.next = from;
         for height in (from.0..=self.scanned.0).map(Height).take(READ_BLOCKS_MAX) {
-            let added =
-                self.add_block(height, |it| it.audience().is_none_or(|chain| chain == to))?;
+            let added = self.add_block(height, |it| {
+                it.audience().is_none_or(|chain| chain == to)
+                    && (is_shard || !matches!(it, Notice::Replaced(_)))
+            })?;
             (blocks, notices) = (blocks + added.min(1), notices + added);
             self.page.next = height.next();
             if blocks == PART_BLOCKS_MAX || notices >= PART_NOTICES_MAX {
@@ -302,7 +309,23 @@ impl<'a> PageBuilder<'a> {
         drop(index);
         policies.into_iter().try_for_each(|key| self.want_text(key, Notice::Policy))?;
         classes.into_iter().try_for_each(|key| self.want_text(key, Notice::Class))?;
+        known.replacements.iter().try_for_each(|known| self.add_replacements(known))?;
         self.end_part();
+        Ok(())
+    }
+
+    fn add_replacements(&mut self, known: &KnownReplacements) -> Result<(), StoreError> {
+        let linker = self.linker;
+        let listed = linker.index.lock().replaced_after(known.after);
+        self.page.has_all_classes &= listed.as_ref().is_some_and(Vec::is_empty);
+        self.page.replaced = listed.unwrap_or_default();
+        for key in known.lacking.iter().take(KnownReplacements::KEYS_MAX) {
+            let entry = replacement_key(key);
+            let (statement, successor) =
+                linker.in_registry(|it, view| (it.get(view, entry), it.successor(view, key)))?;
+            let notice = successor.map(|it| Notice::Replaced(Replacement::new(*key, it)));
+            self.want(Topic::Text(entry), statement, |_| notice)?;
+        }
         Ok(())
     }
 

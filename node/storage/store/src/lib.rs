@@ -101,7 +101,9 @@ pub use lookup::{
 pub use past::add_past;
 pub use rounds::read_in_rounds;
 pub use rows::{Committed, Created, Refused, Rows};
-pub use snapshot::{IdRange, SnapshotPart, UnfinishedSnapshot, snapshot_not_ready, snapshot_parts};
+pub use snapshot::{
+    IdRange, SnapshotPart, UnfinishedSnapshot, replacements, snapshot_not_ready, snapshot_parts,
+};
 pub use traits::{
     BlockWithChanges, Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter,
     TikvStatus, TipAndState,

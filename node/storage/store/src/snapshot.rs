@@ -10,9 +10,13 @@ use bytes::Bytes;
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::{BlockId, Height, TransactionId},
+    signers::Replacement,
 };
 
-use crate::{Snapshots, StoreError};
+use crate::{
+    Snapshots, Store, StoreError,
+    chunk::{ChunkReader, refused},
+};
 
 /// A part of a snapshot. The parts come in the order of the ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,6 +128,25 @@ pub fn snapshot_parts(
         store.wait_for_chunk(height, range);
         store.chunk(height, range)
     })
+}
+
+/// All replacements of keys, also those of pruned blocks. It reads the whole snapshot after the last block.
+///
+/// # Errors
+/// Those of [`Snapshots::chunk`]. [`StoreError::Foreign`] for a store without snapshots.
+pub fn replacements(store: &dyn Store) -> Result<Vec<Replacement>, StoreError> {
+    let snapshots = store.snapshots().ok_or_else(|| refused("the store has no snapshots"))?;
+    let mut reader = ChunkReader::default();
+    let mut replacements = Vec::new();
+    for part in snapshot_parts(snapshots, store.tip().height) {
+        if let SnapshotPart::Chunk(chunk) = part? {
+            let entries = reader.read(&chunk).map_err(refused)?.past.spent;
+            replacements.extend(entries.iter().filter_map(Replacement::in_entry));
+        } else {
+            reader.end_partition()?;
+        }
+    }
+    Ok(replacements)
 }
 
 /// Reads the parts of some ranges, which are a stack: the last one is read first. It does not wait for a sort, so it may

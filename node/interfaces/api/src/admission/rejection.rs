@@ -43,9 +43,8 @@ const RULES_THAT_READ_ENTRIES: &[Rule] = &[
     Rule::NumberTaken,
     Rule::RecordEditor,
     Rule::ClassReceiver,
-    // Replacements and allowances
+    // Replacements of keys
     Rule::KeyNotSuccessor,
-    Rule::AllowanceUnknown,
     Rule::RefundPayment,
     Rule::RefundStale,
 ];

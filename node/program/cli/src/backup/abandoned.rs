@@ -37,11 +37,14 @@ fn lines(abandoned: &Abandoned) -> Vec<Vec<String>> {
     );
     let classes = classes.iter().map(|(name, version)| format!("{name} version {version}"));
     let links = links.iter().map(|(name, state)| format!("{name} became {state}"));
+    let replaced =
+        abandoned.replacements.iter().map(|it| format!("{} by {}", it.key, it.successor));
     let all = [
         ("not restored", Some(left_out)),
         ("unknown", unread),
         ("erased", listed(targets, &erase_again)),
         ("observers", listed(&abandoned.revoked_observers, "revoke these keys again")),
+        ("keys", listed(replaced, "these old keys sign again, so replace them again")),
         ("moves", listed(&abandoned.moves, "compare the ledgers with `cairn link check`")),
         ("links", listed(links, "vote again where the members had frozen or closed a link")),
         ("classes", listed(classes, "declare these versions again")),
@@ -79,6 +82,7 @@ fn as_json(abandoned: &Abandoned) -> Value {
         "committed": abandoned.transactions,
         "erasures": Value::from_iter(erasures),
         "revoked_observers": abandoned.revoked_observers,
+        "replacements": abandoned.replacements,
         "moves": abandoned.moves,
         "links": Value::from_iter(links),
         "classes": Value::from_iter(classes),

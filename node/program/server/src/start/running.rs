@@ -88,6 +88,7 @@ impl Running {
         let pruner = Arc::new(crate::pruning::open(&config, &genesis, &store, &metrics)?);
         let linker = Linker::open(LinkerParts {
             store: Arc::clone(&readable) as _,
+            state: Arc::clone(&store),
             query: Arc::clone(&query),
             mempool: Arc::clone(&mempool),
             metrics: Arc::clone(&metrics),

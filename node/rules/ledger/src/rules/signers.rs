@@ -104,7 +104,10 @@ impl Checker<'_, '_> {
         view: &View,
         Replacement { key, .. }: Replacement,
     ) -> Result<(), Refusal> {
-        self.check_first_shard(view)?;
+        if let Some(source) = self.registry.class_source(view) {
+            let why = format_args!("must be {source}, the shard that replaces keys for all shards");
+            return Err(Rule::ClassShard.at("metadata.$cairn.chain", why));
+        }
         let validators = self.electorate.record().map_or(&[][..], |it| it.set().validators());
         if validators.iter().any(|it| it.member_key == key || it.consensus_key == key) {
             return Err(member_key_refusal(&key));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cairn_ledger::{
     block::{BlockReference, Header},
     encoding::{DecodeError, Reader, Writer},
-    ids::{ChainId, Hash, Height},
+    ids::{ChainId, Hash, Height, PublicKey},
     link::{Certified, Evidence, Link, LinkProof, Move},
     validator_set::ValidatorSet,
 };
@@ -15,6 +15,9 @@ use utoipa::ToSchema;
 use crate::schema;
 
 const TAG: &[u8] = b"cairn/notices/1";
+
+/// Stands in the place of `has_all_classes`, which is then false, and says that replaced keys follow.
+const LISTS_KEYS: u8 = 2;
 
 /// Selects proofs for another ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -74,6 +77,33 @@ pub struct KnownClasses {
     pub versions: BTreeMap<String, u32>,
     /// The number of the policy; 0 without one.
     pub policy: u32,
+    /// Asks for the replacements of keys too, which a shard inherits from protocol 7 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub replacements: Option<KnownReplacements>,
+}
+
+/// How far a shard has come in the first shard's list of replaced keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownReplacements {
+    /// It has all up to this one. The page lists the next ones.
+    pub after: Option<ListedKey>,
+    /// The listed keys whose replacements are to be proven.
+    pub lacking: Vec<PublicKey>,
+}
+
+impl KnownReplacements {
+    /// Maximum number of keys that a page lists, or proves.
+    pub const KEYS_MAX: usize = 1024;
+}
+
+/// A replaced key. The list is in the order of these fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ListedKey {
+    /// The block that has replaced it.
+    pub height: Height,
+    /// The old key.
+    pub key: PublicKey,
 }
 
 /// A page as it was received. No signature in it is verified, and its numbers and flags are the word of one node.
@@ -87,8 +117,10 @@ pub struct NoticePage {
     pub next_open: Height,
     /// Whether the answering ledger has an open link to the asking one.
     pub is_linked: bool,
-    /// Whether the request has named all classes and the policy.
+    /// Whether the request has named all classes and the policy, and has reached the end of the replaced keys.
     pub has_all_classes: bool,
+    /// The next replaced keys, if the request has [`KnownClasses::replacements`].
+    pub replaced: Vec<ListedKey>,
     /// Without `from`: the last block, and the one that differs from `compare`.
     pub heads: Vec<Certified>,
     /// Changes of the validators and recoveries, the oldest first.
@@ -114,7 +146,13 @@ impl NoticePage {
     pub fn encode(&self) -> Vec<u8> {
         let mut page = Writer::tagged(TAG);
         page.raw(&self.chain.0).u64(self.next.0).u64(self.next_open.0);
-        page.u8(self.is_linked.into()).u8(self.has_all_classes.into());
+        page.u8(self.is_linked.into());
+        if self.replaced.is_empty() {
+            page.u8(self.has_all_classes.into());
+        } else {
+            page.u8(LISTS_KEYS).u32(self.replaced.len() as u32);
+            self.replaced.iter().for_each(|it| _ = page.u64(it.height.0).raw(&it.key.0));
+        }
         write_list(&mut page, &self.heads, |head| {
             Evidence { block: head.clone(), notices: Vec::new() }.encode()
         });
@@ -133,12 +171,24 @@ impl NoticePage {
         if reader.raw(TAG.len())? != TAG {
             return Err(reader.malformed());
         }
+        let chain = ChainId(reader.array()?);
+        let next = Height(reader.u64()?);
+        let next_open = Height(reader.u64()?);
+        let [is_linked, classes] = reader.array()?;
+        let keys =
+            if classes == LISTS_KEYS { reader.count(KnownReplacements::KEYS_MAX)? } else { 0 };
+        let mut replaced = Vec::new();
+        for _ in 0..keys {
+            replaced
+                .push(ListedKey { height: Height(reader.u64()?), key: PublicKey(reader.array()?) });
+        }
         let mut page = Self {
-            chain: ChainId(reader.array()?),
-            next: Height(reader.u64()?),
-            next_open: Height(reader.u64()?),
-            is_linked: reader.u8()? == 1,
-            has_all_classes: reader.u8()? == 1,
+            chain,
+            next,
+            next_open,
+            is_linked: is_linked == 1,
+            has_all_classes: classes == 1,
+            replaced,
             heads: read_list(&mut reader, |bytes| Ok(Evidence::decode(bytes)?.block))?,
             changes: read_list(&mut reader, LinkProof::decode)?,
             evidence: read_list(&mut reader, Evidence::decode)?,

@@ -6,6 +6,7 @@ use cairn_ledger::{
     federation::ObserverAction,
     ids::{Height, PublicKey, TransactionId},
     link::LinkState,
+    signers::Replacement,
     transaction::Declaration,
 };
 
@@ -29,6 +30,8 @@ pub struct Abandoned {
     pub erasures: Vec<AbandonedErasure>,
     /// The keys of the observers that were revoked.
     pub revoked_observers: Vec<PublicKey>,
+    /// The replacements of keys, also those that came from the first shard.
+    pub replacements: Vec<Replacement>,
     /// The transactions that locked shares for another ledger, or paid them out.
     pub moves: Vec<TransactionId>,
     /// The versions of links, each as the name of its link and its state.
@@ -85,6 +88,8 @@ impl Abandoned {
             let id = transaction.id();
             let is_move = transaction.moved().is_some() || transaction.payout().is_some();
             self.moves.extend(is_move.then_some(id));
+            self.replacements
+                .extend(transaction.entries().iter().filter_map(Replacement::in_entry));
             match transaction.declaration() {
                 Some(Declaration::Erasure(erasure)) => {
                     let targets = erasure.targets.iter().map(|it| it.transaction).collect();
