@@ -8,6 +8,7 @@
 //! | `ledger`, `node` | a federation with its commands; a machine with its process |
 //! | `clients` | the applications, and what was acknowledged to them |
 //! | `register` | the applications of a register, and their checks |
+//! | `signers` | its replaced keys and its allowance |
 //! | `faults`, `procedures` | what goes wrong; what members do by the guides |
 //! | `upgrade` | the time of a ledger under an earlier protocol, and the vote that ends it |
 //! | `threats` | liars and hostile writers, with the checks of what they gain |
@@ -53,6 +54,7 @@ mod remedies;
 #[path = "../processes/secrets.rs"]
 mod secrets;
 mod servers;
+mod signers;
 mod story;
 mod threats;
 mod upgrade;

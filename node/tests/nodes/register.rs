@@ -14,16 +14,17 @@ use crate::{
     ledger::{Ledger, client_of},
     node::Node,
     refunds,
+    signers::{Signers, successor_of},
     story::{tell, until},
 };
 
 /// The keys of the office, which issues and is the authority, and of the owners of the permits.
 const OFFICE: u8 = 0;
-const OWNER: u8 = 4;
-const BUYER: u8 = 5;
+pub(crate) const OWNER: u8 = 4;
+pub(crate) const BUYER: u8 = 5;
 
 /// The editor of the record and the one before it.
-const EDITOR: u8 = 6;
+pub(crate) const EDITOR: u8 = 6;
 const DISMISSED: u8 = 7;
 
 /// A key that may not receive permits.
@@ -37,6 +38,7 @@ pub(crate) struct Register {
     expired: TransactionId,
     /// A permit that is never frozen.
     restricted: TransactionId,
+    signers: Signers,
     /// A payment in that permit, of which a part is refunded.
     sale: TransactionId,
 }
@@ -73,6 +75,7 @@ impl Register {
             expired: permit("2000-01-01"),
             restricted,
             sale: refunds::refund_a_part(client, restricted, &key(OWNER), key(BUYER)),
+            signers: Signers::open(client, ledger.genesis().chain(), restricted),
         };
         register.appoint_editor(ledger);
         register.check_lots(client);
@@ -81,7 +84,7 @@ impl Register {
 
     /// No part outlives its parent, and no recall freezes for a lot that is free.
     fn check_lots(self, client: &Client) {
-        let (owner, office) = (key(OWNER), key(OFFICE));
+        let (owner, office) = (successor_of(OWNER), key(OFFICE));
         let status = until_known("the protocol is known", || client.status()).unwrap();
         if !status.rules().has_recalls() {
             return;
@@ -123,7 +126,7 @@ impl Register {
     pub(crate) fn revise(self, clerk: &Application) -> Result<(), Error> {
         let last = clerk.client.standing(&self.car)?.revision;
         let update = Update::new(self.car, last, car(last + 1));
-        let sent = clerk.client.update_record(&update, &[&key(EDITOR)])?;
+        let sent = clerk.client.update_record(&update, &[&successor_of(EDITOR)])?;
         clerk.acknowledge(sent);
         let other = clerk.shared.record.lock().revisions.insert(last + 1, sent.id);
         assert_eq!(other, None, "an update is lost: two have replaced revision {last}");
@@ -176,11 +179,17 @@ impl Register {
         assert!(is_refused_as(&expired, &ErrorCode::AssetExpired), "{name}: {expired:?}");
         let paid = until_known("a stranger is refused", || pay(&client, self.restricted, STRANGER));
         assert!(is_refused_as(&paid, &ErrorCode::ClassReceiver), "{name}: {paid:?}");
-        refunds::check_limit(&client, self.restricted, self.sale, [&key(OWNER), &key(BUYER)]);
+        refunds::check_limit(
+            &client,
+            self.restricted,
+            self.sale,
+            [&successor_of(OWNER), &key(BUYER)],
+        );
         let holder = until(30, "a node has the admissions", || {
             client.admissions("holder", &key(BUYER).public()).map_err(read)
         });
         assert!(holder.admitted_by.is_some(), "{name} has lost an admission");
+        self.signers.check(&client, name);
         let twin = Create::new(car(1)).class("car");
         let twin = until_known("a plate is refused", || client.create(&twin, &key(OFFICE)));
         assert!(is_refused_as(&twin, &ErrorCode::ClassUnique), "{name}: {twin:?}");
@@ -203,5 +212,5 @@ fn admit_holders(ledger: &Ledger, client: &Client) {
 }
 
 fn pay(client: &Client, asset: TransactionId, to: u8) -> Result<(), Error> {
-    client.transfer(&Transfer::of(asset).to(key(to).public(), 1), &[&key(OWNER)]).map(drop)
+    client.transfer(&Transfer::of(asset).to(key(to).public(), 1), &[&successor_of(OWNER)]).map(drop)
 }

@@ -5,16 +5,21 @@ use std::fs;
 use axum::response::IntoResponse;
 use cairn_base::clock::unix_ms;
 use cairn_client::{
-    Error, ErrorCode, Move, Moved,
+    Error, ErrorCode, Move, Moved, Wait,
     api::links::{KnownClasses, NoticePage, NoticeRequest},
 };
 use cairn_ledger::{
+    condition::Condition,
     ids::{ChainId, Height, TransactionId},
     link::{Link, LinkProof, LinkState, Move as Record, MoveState, Notice, Tallies, voucher_id},
     policy::Policy,
     signature::SigningKey,
+    signers::Replacement,
     terms::{Declares, Terms},
-    transaction::build::{self, Share},
+    transaction::{
+        Operation,
+        build::{self, Share},
+    },
     vote::{VoteKind, vote_sign_bytes},
 };
 use cairn_moves::{Attempt, Author, State};
@@ -364,6 +369,53 @@ fn a_pruning_ledger_announces_its_open_moves_to_new_validators() {
         home.client.notices(&request).ok()?.evidence.pop()
     });
     assert_eq!(stated.notices[0].notice, Notice::Locked(open.record));
+}
+
+/// The statement by which the key `old` is replaced by the next one.
+pub(super) fn replacement(chain: ChainId, old: u8) -> Vec<u8> {
+    let keys = [old, old + 1].map(|seed| SigningKey::from_seed([seed; 32]));
+    let [key, successor] = keys.each_ref().map(SigningKey::public);
+    let metadata = Replacement::new(key, successor).terms(chain).add_to("null").unwrap();
+    let outputs = [Share { amount: 1, condition: Condition::all_of(&[key, successor]) }];
+    build::create_asset(Operation::Create, "null", &metadata, &outputs, &keys.each_ref()).unwrap()
+}
+
+#[test]
+fn a_new_shard_inherits_replacements_also_from_blocks_that_were_pruned_before_its_link() {
+    run_in_simulator!();
+    let mut first = Ledger::start("inherited-first", 1);
+    let later = Ledger::start("inherited-later", 1);
+    first.commit(&replacement(first.chain, 10));
+    (0..18).for_each(|_| _ = first.node().commits());
+    let shell = Shell::at(&first.federation.scratch.0, first.node().api);
+    run(&shell, &format!("backup create --to backup --admin 127.0.0.1:{}", first.node().admin));
+    run(&shell, "backup verify backup --genesis genesis.json");
+    restart_pruning(&mut first.federation.nodes[0]);
+    until("it prunes", || first.node().status()?["pruning"]["pruned_to"].as_u64()?.checked_sub(1));
+    first.commit(&replacement(first.chain, 20));
+
+    for (ledger, other, classes) in [(&first, &later, false), (&later, &first, true)] {
+        let Ledger { chain, url, .. } = other;
+        let link =
+            format!("chain = '{chain}'\nurls = ['{url}']\nshard = true\nclasses = {classes}");
+        let file = ledger.node().directory.join("links.toml");
+        fs::write(file.with_extension("new"), format!("[links.other]\n{link}")).unwrap();
+        fs::rename(file.with_extension("new"), file).unwrap();
+    }
+    until("the shard has all", || {
+        let link = &later.node().status()?["ledger_links"][0];
+        (link["awaits_classes"] == false).then_some(())
+    });
+    let is_refused = |old: u8| {
+        let key = SigningKey::from_seed([old; 32]);
+        let data = json!({"at": unix_ms()}).to_string();
+        let asset = build::create(&data, "null", &[Share::to(key.public(), 1)], &key).unwrap();
+        let sent = later.client.send(&asset, Wait::Committed);
+        sent.is_err_and(|it| it.code() == Some(&ErrorCode::KeyReplaced))
+    };
+    assert_eq!([10, 20, 30].map(is_refused), [true, true, false]);
+    first.commit(&replacement(first.chain, 30));
+    until("a later replacement arrives", || is_refused(30).then_some(()));
 }
 
 #[test]

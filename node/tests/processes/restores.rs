@@ -2,11 +2,14 @@
 
 use std::fs;
 
+use cairn_ledger::signature::SigningKey;
 use serde_json::json;
 
 use super::{
     class_imports::{started, words},
+    client::Client,
     commands::text,
+    moves::replacement,
 };
 
 #[test]
@@ -24,6 +27,8 @@ fn a_restore_lists_what_it_takes_back() {
     shell.says(&words(&format!("erase {order} --yes --key shop.key")));
     shell.says(&words("observer revoke auditor --key validator-0/member.key"));
     run("class create invoice --key shop.key");
+    let replaced = replacement(federation.genesis.chain(), 10);
+    assert_eq!(Client::new().commit(node.api, &replaced).unwrap().0, 202);
     run(&back_up);
 
     let restore = |data: &str| format!("backup restore b --to-height {height} --data {data}");
@@ -31,7 +36,9 @@ fn a_restore_lists_what_it_takes_back() {
     assert_eq!(abandoned["erasures"][0]["targets"], json!([order]), "{abandoned}");
     assert_eq!(abandoned["revoked_observers"], json!([observer]));
     assert_eq!(abandoned["classes"], json!([{ "name": "invoice", "version": 1 }]));
-    assert_eq!((&abandoned["committed"], &abandoned["unread_blocks"]), (&json!(3), &json!(0)));
+    assert_eq!((&abandoned["committed"], &abandoned["unread_blocks"]), (&json!(4), &json!(0)));
+    let [key, successor] = [10, 11].map(|seed| SigningKey::from_seed([seed; 32]).public());
+    assert_eq!(abandoned["replacements"], json!([{ "key": key, "successor": successor }]));
     let said = shell.says(&words(&restore("two")));
     assert!(said.contains(&format!("revoke these keys again: {observer}")), "{said}");
     assert!(run("backup restore b --data whole")["abandoned"].is_null());

@@ -4,10 +4,11 @@
 //! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.
 //! From 3,000,000 on, clients use terms. From 4,000,000 on, shares move between two ledgers.
 //! From 5,000,000 on, two shards keep registers. From 6,000,000 on, classes limit their receivers.
+//! From 7,000,000 on, keys are replaced and give allowances.
 //! From 10,000,000 on, lots are split and recalled.
 //!
 //! Chains have the newest protocol. Only in the second half of a million do they begin with an earlier one, which
-//! the changes from 1,500,000 on upgrade. Moves and receivers have no such half.
+//! the changes from 1,500,000 on upgrade. Moves, receivers and signers have no such half.
 //!
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
 //! `CAIRN_SIM_SEEDS=1000` sets their number. The ignored tests plant bugs, and must find each.
@@ -37,6 +38,7 @@ mod recovery;
 mod refunds;
 mod registers;
 mod roster;
+mod signers;
 mod terms;
 mod tikv;
 mod volume;
@@ -119,6 +121,7 @@ fn every_seed_is_safe_and_finally_live() {
         match seed {
             lots::LOTS.. => println!("{:?}", lots::run(seed)),
             refunds::REFUNDS.. => println!("{:?}", refunds::run(seed)),
+            signers::SIGNERS.. => println!("{:?}", signers::run(seed)),
             receivers::RECEIVERS.. => println!("{:?}", receivers::run(seed)),
             registers::REGISTERS.. => println!("{:?}", registers::run(seed)),
             moves::MOVES.. => println!("{:?}", moves::run(seed)),

@@ -10,6 +10,7 @@ use cairn_ledger::{
     audit::Audit,
     block::{Block, Header, HeaderDraft, Lineage, Place, Tip, build_header},
     cores::OneCore,
+    erasure::{Erasable, Erasure, Ground, Target},
     execution::{self, Outcome},
     federation::FederationTip,
     genesis::{Genesis, Validator},
@@ -356,6 +357,29 @@ impl Ledger {
             terms: Terms { chain: Some(self.chain()), lock: Some(term.into()), ..Terms::default() },
             ..draft
         }
+    }
+
+    /// Lets the only member elect an erasure, and erases the blocks. Returns an event for each erased transaction.
+    pub(crate) fn erase(&mut self, targets: Vec<Target>) -> Vec<&'static str> {
+        let mut events = Vec::new();
+        for erasure in Erasure::split(Ground::Election, targets, None) {
+            let vote = erasure.vote(self.chain(), &*self.members()[0]).unwrap();
+            // One vote counts for all parts, so that of a later part is a duplicate.
+            self.decide(&[vote]);
+            self.commit(&[erasure.declaration(self.chain(), &[&owner()]).unwrap()]);
+            let mark = self.blocks.last().unwrap().0.erasures()[0].mark;
+            for (block, _) in &mut self.blocks {
+                for index in 0..block.body.len() as u32 {
+                    let Ok(it) = Erasable::at(block, index) else { continue };
+                    if erasure.covers(&it).is_ok() {
+                        assert!(block.erase(index, mark).unwrap());
+                        let is_refused = matches!(it, Erasable::Refused { .. });
+                        events.push(if is_refused { "erased-refusal" } else { "erased" });
+                    }
+                }
+            }
+        }
+        events
     }
 
     /// Executes all blocks again, as `cairn verify ledger` does.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_ledger::{
     class::Power,
-    erasure::{Erasable, Erasure, Ground, Target},
+    erasure::Target,
     ids::{OutputReference, TransactionId},
     link::{Link, Notice, voucher_id},
     protocol::Protocol,
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     first_half, is_earlier,
-    moves::ledger::{Ledger, OK, owner, parsed},
+    moves::ledger::{Ledger, OK, parsed},
 };
 
 const STEPS: usize = 800;
@@ -343,24 +343,7 @@ impl World {
     fn erase_and_restart(&mut self, at: usize) {
         let Shard { ledger, targets, .. } = &mut self.shards[at];
         let chosen = targets.extract_if(.., |_| self.random.permille(500)).collect();
-        for erasure in Erasure::split(Ground::Election, chosen, None) {
-            let vote = erasure.vote(ledger.chain(), &*ledger.members()[0]).unwrap();
-            // One vote counts for all parts, so that of a later part is a duplicate.
-            ledger.decide(&[vote]);
-            ledger.commit(&[erasure.declaration(ledger.chain(), &[&owner()]).unwrap()]);
-            let mark = ledger.blocks.last().unwrap().0.erasures()[0].mark;
-            for (block, _) in &mut ledger.blocks {
-                for index in 0..block.body.len() as u32 {
-                    let Ok(it) = Erasable::at(block, index) else { continue };
-                    if erasure.covers(&it).is_ok() {
-                        assert!(block.erase(index, mark).unwrap());
-                        let is_refused = matches!(it, Erasable::Refused { .. });
-                        self.events
-                            .push(if is_refused { "erased-refusal" } else { "erased" }.to_owned());
-                    }
-                }
-            }
-        }
+        self.events.extend(ledger.erase(chosen).into_iter().map(str::to_owned));
         ledger.restart();
         self.events.push("restart".to_owned());
     }

@@ -1,5 +1,6 @@
 //! The rules on terms, through the execution of blocks.
 
+mod allowances;
 mod classes;
 mod editors;
 mod erased_blocks;
@@ -12,6 +13,7 @@ mod protocol_6;
 mod records;
 mod refunds;
 mod registers;
+mod replacements;
 mod signers;
 mod work;
 
