@@ -10,6 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir, contextmanager
 from dataclasses import replace
+from hashlib import sha256
 from pathlib import Path
 
 import httpx
@@ -154,6 +155,27 @@ def test_the_key_of_an_unknown_outcome_leads_back_to_its_shard(shards, monkeypat
         shards.transfer(payment, alice)
     shards.transfer(replace(payment, idempotency_key=unknown.value.idempotency_key), alice)
     assert amounts(shards, bob, asset) == [0, 7, 0]
+
+
+def test_a_move_conceals_a_key_that_it_seals(shards, tmp_path):
+    alice, asset = account(shards)
+    reader = ReaderKeys.add_to(tmp_path / "reader")
+    for name in ("shard-0", "shard-1"):
+        shards.shard(name).publish_reader_key(reader, alice)
+    alice.write("sealer.key")
+    shards.move(Move(asset, to_ledger="shard-1", to=alice.public, amount=100), alice)
+    onward = Move(asset, to_ledger="shard-2", to=alice.public, amount=10, seal={"for": [alice.public]})
+    for first, key in ((True, "INV-1"), (False, "INV-2")):
+        line = f"asset move {asset} 10 --to-ledger shard-2 --to {alice.address} --key sealer.key"
+        line += f' --idempotency-key {key} --metadata {{"for":"{key}"}} --seal for --for {alice.address}'
+        if not first:
+            cairn(line)
+        hops = shards.move(replace(onward, idempotency_key=key, metadata={"for": key}), alice)
+        cairn(line)
+        for hop in hops:
+            term = shards.shard(hop.from_shard).transaction(hop.lock.id).terms["idempotency"]
+            assert term["key"] != sha256(key.encode()).hexdigest()
+    assert amounts(shards, alice, asset) == [0, 80, 20]
 
 
 def test_a_swap_and_a_split_move_first(shards):

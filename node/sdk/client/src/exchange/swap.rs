@@ -116,7 +116,9 @@ impl Client {
     pub(crate) fn check_metadata(&self, asset: &TransactionId, metadata: &str) -> Result<()> {
         let schema = self.class_of_asset(asset)?.and_then(|class| class.metadata_schema);
         let Some(schema) = schema else { return Ok(()) };
-        schema.check(&value_of("metadata", metadata)?, "metadata").map_err(Error::refused)
+        schema
+            .check(&value_of("metadata", &without_terms(metadata)?)?, "metadata")
+            .map_err(Error::refused)
     }
 }
 
