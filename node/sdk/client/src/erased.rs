@@ -1,14 +1,15 @@
 //! Transactions whose data was erased. Their id and signatures cannot be checked, so a validator could invent
-//! one. A second validator or a certified read has to confirm it.
+//! one. A second validator or a certified read has to confirm it. The same holds for a transaction that one key has
+//! signed in the place of another: only the ledger knows whether it may.
 
 use std::time::Duration;
 
-use cairn_api_types::{Report, erasures::PlanRequest};
+use cairn_api_types::{Report, TransactionStatus, erasures::PlanRequest};
 use cairn_ledger::{
     erasure::mark_of,
     execution::Outcome,
     json::{self, Strictness, Value},
-    transaction::{claimed_id, parse_stored},
+    transaction::{Admitted, admit, claimed_id, parse_stored},
 };
 
 use crate::{
@@ -94,6 +95,27 @@ impl Client {
         } else {
             Err(self.unconfirmed(Error::invalid(self.url(), Fault::UnconfirmedErasure(id))))
         }
+    }
+
+    /// Those transactions that need no second look: their signatures are valid, and by their addresses themselves.
+    /// With one URL there is nobody else to ask about other signers.
+    pub(crate) fn self_evident(
+        &self,
+        transactions: Vec<Parsed>,
+    ) -> impl Iterator<Item = Admitted> + use<> {
+        let can_confirm = self.can_confirm();
+        admit(transactions).into_iter().flatten().filter(move |it| !(can_confirm && it.has_proxy()))
+    }
+
+    /// Whether the signatures of an admitted transaction are those of its addresses.
+    pub(crate) fn has_rightful_signers(&self, transaction: &Parsed) -> bool {
+        let id = transaction.id();
+        let is_committed = |answer: &Response| {
+            let report = answer.json::<Report>();
+            report.is_ok_and(|it| it.id == Some(id) && it.status == TransactionStatus::Committed)
+        };
+        let path = || format!("/api/v2/transactions/{id}?min_height={}", self.seen_height());
+        !transaction.has_proxy() || self.is_confirmed(&path(), is_committed)
     }
 
     /// Waits until the validator's answers show every committed erasure. For a moment after the commit they still

@@ -7,14 +7,14 @@ use cairn_ledger::{
     idempotency::IdempotencyKey,
     ids::Hash,
     json::{self, Strictness},
-    transaction,
 };
 use cairn_seal::{Sealed, in_clear};
 
 use crate::{
     Client, Difference, Error, Fault, Height, Notice, Parsed, PaymentError, Protection, PublicKey,
-    Result, SealingError, Sent, Signed, SigningKey, TransactionId, Transfer, erased::erased_in,
-    http::Response, sending::signed_transaction, terms::repeatable, transfer::payment::Payment,
+    Result, SealingError, Sent, Signed, SigningKey, TransactionId, Transfer, Transient,
+    erased::erased_in, http::Response, sending::signed_transaction, terms::repeatable,
+    transfer::payment::Payment,
 };
 
 /// The key for a text, if there is one. Fails on a ledger that takes no writes.
@@ -60,7 +60,7 @@ impl Client {
     /// caller reads the others one by one: they are erased or pruned, or the client is certified.
     pub fn signed_transactions(&self, ids: &[TransactionId]) -> HashMap<TransactionId, Parsed> {
         let read = self.transactions_in_bulk(ids).into_values().collect();
-        let signed = transaction::admit(read).into_iter().flatten();
+        let signed = self.self_evident(read);
         signed.map(|transaction| (transaction.id(), Parsed::clone(&transaction))).collect()
     }
 
@@ -132,7 +132,12 @@ impl Earlier {
     ) -> Result<Self> {
         let report = answer.json()?;
         let transaction = match signed_transaction(&report) {
-            Some(signed) => Some(Parsed::clone(&signed)),
+            Some(signed) if client.has_rightful_signers(&signed) => Some(Parsed::clone(&signed)),
+            Some(_) => {
+                return Err(
+                    client.unconfirmed(Transient::Unconfirmed("the signer of the transaction"))
+                );
+            }
             None => erased_in(&report).map(|it| client.confirm_erased(it)).transpose()?,
         };
         let transaction =

@@ -296,7 +296,7 @@ impl Client {
             && leading(&transactions).is_some()
             && admit(transactions.into_iter().filter(|it| it.mark().is_none()).collect())
                 .iter()
-                .all(Result::is_ok);
+                .all(|member| member.as_ref().is_ok_and(|it| self.has_rightful_signers(it)));
         if is_proven { Ok(Some(members)) } else { Err(unproven()) }
     }
 }

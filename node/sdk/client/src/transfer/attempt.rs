@@ -3,7 +3,8 @@
 use cairn_api_types::TransactionStatus;
 
 use crate::{
-    Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, Query, Result, Sent, TransactionId,
+    Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, PublicKey, Query, Result, Sent,
+    TransactionId,
     http::Response,
     sending::{RivalWait, Submission, rejection, signed_transaction},
 };
@@ -107,10 +108,17 @@ fn is_rival(rival: &Parsed, transfer: &Parsed, earlier: &[Parsed]) -> bool {
             (0..own.inputs().len()).any(|at| own.signatures_of(at).any(|it| it.1 == signature))
         })
     };
+    // Anybody can sign in the place of an address, so only the key that signs the transfer for it counts.
+    let has_own_signer = |address: &PublicKey| {
+        let mut of_address = rival.signing_keys().filter(|(key, _)| key == address);
+        of_address.all(|keys| transfer.signing_keys().any(|own| own == keys))
+    };
     rival.inputs().iter().enumerate().any(|(theirs, input)| {
         let ours = transfer.inputs().iter().position(|it| it.spends == input.spends);
         let signs = |key| ours.is_some_and(|at| transfer.signers(at).any(|own| own == key));
-        rival.signatures_of(theirs).any(|(key, signature)| signs(key) && !is_own(signature))
+        rival
+            .signatures_of(theirs)
+            .any(|(key, signature)| signs(key) && has_own_signer(key) && !is_own(signature))
     })
 }
 
@@ -170,6 +178,8 @@ mod tests {
             sign(Condition::Threshold { threshold: 1, subconditions: vec![plain.clone()] }, &key);
         assert!(wrapped.id() != own.id() && !is_rival(&wrapped, &own, &[]));
         assert!(is_rival(&sign(plain, &key.with_entropy([1; 32])), &own, &[]), "an equal payment");
+        let stranger = SigningKey::from_seed([2; 32]).signing_for(key.public());
+        assert!(!is_rival(&sign(Condition::Ed25519(key.public()), &stranger), &own, &[]));
     }
 
     #[test]

@@ -185,7 +185,7 @@ impl Client {
         let mut unread: Vec<(usize, Option<Shown>)> = Vec::new();
         match (!self.is_certified()).then(|| self.shown(&keys, lookup_of_keys)) {
             Some(Ok(shown)) => {
-                let mut signed = signed_by_id(&shown);
+                let mut signed = signed_by_id(self, &shown);
                 for (at, shown) in shown.into_iter().enumerate() {
                     let Some(shown) = shown else { continue };
                     let transaction = signed.remove(&shown.committed.id);
@@ -411,10 +411,10 @@ fn lookup_of_keys(keys: &[IdempotencyKey]) -> Lookup {
 }
 
 /// The shown transactions whose signatures are valid.
-fn signed_by_id(shown: &[Option<Shown>]) -> HashMap<TransactionId, Admitted> {
+fn signed_by_id(client: &Client, shown: &[Option<Shown>]) -> HashMap<TransactionId, Admitted> {
     let transactions = shown.iter().flatten().filter_map(|shown| shown.transaction.as_ref());
     let parsed = transactions
         .filter_map(|shown| transaction::parse(shown.bytes().clone(), Strictness::Strict).ok());
-    let signed = transaction::admit(parsed.collect()).into_iter().flatten();
+    let signed = client.self_evident(parsed.collect());
     signed.map(|signed| (signed.id(), signed)).collect()
 }

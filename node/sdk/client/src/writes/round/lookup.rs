@@ -9,10 +9,7 @@ use cairn_api_types::{
     Report,
     lookup::{LOOKUP_MAX, Lookup, LookupKey},
 };
-use cairn_ledger::{
-    idempotency::IdempotencyKey,
-    transaction::{self, Admitted},
-};
+use cairn_ledger::{idempotency::IdempotencyKey, transaction::Admitted};
 
 use super::Round;
 use crate::{
@@ -202,7 +199,7 @@ impl KeyReports {
         let ids = Vec::from_iter(reports.iter().flatten().filter_map(|report| report.id));
         let read =
             if ids.len() < BULK_MIN { HashMap::new() } else { client.transactions_in_bulk(&ids) };
-        let signed = transaction::admit(read.into_values().collect()).into_iter().flatten();
+        let signed = client.self_evident(read.into_values().collect());
         let shown = signed.map(|transaction| (transaction.id(), transaction)).collect();
         Ok(Self { reports: reports.into_iter(), shown })
     }
