@@ -37,6 +37,7 @@ use crate::{
 const ROUTES: &[&str] = &[
     "/api/v2/accounts/{key}/balances",
     "/api/v2/accounts/{key}/escrows",
+    "/api/v2/accounts/{key}/signer",
     "/api/v2/accounts/{key}/statement",
     "/api/v2/assets",
     "/api/v2/assets/count",

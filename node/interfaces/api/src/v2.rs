@@ -54,6 +54,7 @@ mod records;
 mod refunds;
 mod related;
 pub(super) mod select;
+mod signers;
 mod standing;
 mod state_outputs;
 mod stream;
@@ -109,6 +110,9 @@ pub(super) fn documented_routes() -> Vec<(&'static str, MethodRouter<Arc<Api>>)>
         ("/api/v2/accounts/{key}/balances", get(accounts::balances)),
         ("/api/v2/accounts/{key}/statement", get(accounts::statement)),
         ("/api/v2/accounts/{key}/escrows", get(accounts::escrows)),
+        ("/api/v2/accounts/{key}/signer", get(signers::signer)),
+        ("/api/v2/allowances", get(signers::allowances)),
+        ("/api/v2/allowances/{id}", get(signers::allowance)),
         ("/api/v2/erasures", get(erasures::list)),
         ("/api/v2/erasures/unproven", get(erasures::unproven)),
         ("/api/v2/erasures/{id}", get(erasures::one)),

@@ -1,6 +1,7 @@
 //! `cairn asset`: create, transfer and show assets.
 
 pub(super) mod acts;
+mod allowance;
 pub(super) mod cells;
 mod circulation;
 mod create;
@@ -76,6 +77,9 @@ pub(super) enum Command {
     Retire(circulation::Retire),
     /// Retire an asset and create others from it, all or nothing
     Split(split::Arguments),
+    /// Let another key transfer your shares, or use such an allowance
+    #[command(subcommand)]
+    Allowance(allowance::Command),
     /// Show an asset: its class, issuers, data, owners, parents, children and attestations
     Show(show::Arguments),
     /// Show all transactions of an asset, oldest first
@@ -123,6 +127,7 @@ pub(super) struct ReceiptArguments {
 
 pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failure> {
     match command {
+        Command::Allowance(command) => allowance::run(&command, context),
         Command::Create(arguments) => create::run(&arguments, context),
         Command::Import(arguments) => import::run(&arguments, context),
         Command::Issue(arguments) => circulation::issue(&arguments, context),

@@ -1,4 +1,6 @@
-//! `cairn key`: generates and shows keys.
+//! `cairn key`: generates, shows and replaces keys.
+
+mod replace;
 
 use std::{
     fs,
@@ -14,7 +16,7 @@ use cairn_ledger::{ids::PublicKey, signature::SigningKey};
 use clap::Subcommand;
 use serde_json::json;
 
-use crate::console::print::Printed;
+use crate::{console::print::Printed, context::Context};
 
 /// A gateway's secret has 64 digits, and may have white space around them.
 const SEED_FILE_BYTES_MAX: u64 = 1024;
@@ -40,6 +42,10 @@ pub(super) enum Command {
         /// Signer file or key file
         file: PathBuf,
     },
+    /// Replace a key for good; its address keeps its shares, history and rights
+    Replace(replace::Replace),
+    /// Show which key signs for an address now
+    Signer(replace::Address),
     /// Generate an API key: the key for the client, and the line for the server's file of keys
     Api {
         /// Name of the client: letters, digits, - and _
@@ -48,7 +54,7 @@ pub(super) enum Command {
     },
 }
 
-pub(super) fn run(command: Command) -> Result<Printed, Failure> {
+pub(super) fn run(command: Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::New { out: None } => Ok(printed(&keys::generate())),
         Command::New { out: Some(file) } => {
@@ -66,9 +72,14 @@ pub(super) fn run(command: Command) -> Result<Printed, Failure> {
                 json!({ "public_key": public, "address": address, "file": file }),
             ))
         }
+        Command::Replace(arguments) => replace::replace(&arguments, context),
+        Command::Signer(arguments) => replace::signer(&arguments, context),
         Command::Api { name } => api(&name),
         Command::Show { file, private } => show(&file, private),
-        Command::Check { file } => Ok(printed_public(proven(&MemberKey::read(&file)?)?)),
+        Command::Check { file } => {
+            let key = MemberKey::read(&file)?;
+            Ok(printed_public(proven(&key)?, key.own_key()))
+        }
     }
 }
 
@@ -76,7 +87,7 @@ fn show(file: &Path, with_private: bool) -> Result<Printed, Failure> {
     let key = if with_private {
         private(file).map(|key| printed(&key))
     } else {
-        MemberKey::read(file).map(|key| printed_public(key.public()))
+        MemberKey::read(file).map(|key| printed_public(key.public(), key.own_key()))
     };
     key.or_else(|failure| {
         read_seed(file).map(|seed| printed_seed(&seed, with_private)).ok_or(failure)
@@ -105,7 +116,7 @@ fn printed_seed(seed: &Seed, with_private: bool) -> Printed {
 /// Reads a key file where a signer file cannot serve.
 pub(super) fn private(file: &Path) -> Result<SigningKey, Failure> {
     match MemberKey::read(file)? {
-        MemberKey::Local(key) => Ok(SigningKey::from_seed(key.seed())),
+        MemberKey::Local(key) => Ok(key.signing_for(key.public())),
         MemberKey::External(_) => Err(Failure::new(
             ExitCode::Key,
             format!("{} is a signer file and has no private key", file.display()),
@@ -119,11 +130,15 @@ pub(super) fn proven(key: &MemberKey) -> Result<PublicKey, Failure> {
     Ok(key.public())
 }
 
-fn printed_public(key: PublicKey) -> Printed {
-    Printed::fields(
-        &[("address", address_of(&key)), ("public key", key.to_string())],
-        json!({ "public_key": key.to_string(), "address": address_of(&key) }),
-    )
+/// Payers are given the address and its public key, also if a successor signs for it.
+fn printed_public(key: PublicKey, signer: PublicKey) -> Printed {
+    let mut fields = vec![("address", address_of(&key)), ("public key", key.to_string())];
+    let mut json = json!({ "public_key": key.to_string(), "address": address_of(&key) });
+    if signer != key {
+        fields.push(("signer", signer.to_string()));
+        json["signer"] = signer.to_string().into();
+    }
+    Printed::fields(&fields, json)
 }
 
 fn api(name: &str) -> Result<Printed, Failure> {
@@ -179,7 +194,9 @@ mod tests {
     fn the_private_key_is_shown_only_on_request() {
         let key = SigningKey::from_seed([7; 32]);
         let secret = keys::private_text(&key);
-        for (printed, shown) in [(printed_public(key.public()), false), (printed(&key), true)] {
+        for (printed, shown) in
+            [(printed_public(key.public(), key.signer()), false), (printed(&key), true)]
+        {
             assert_eq!(printed.table.contains(&secret), shown);
             assert_eq!(printed.json.unwrap().to_string().contains(&secret), shown);
         }

@@ -345,7 +345,7 @@ fn execute(command: Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Node(arguments) => node::run(&arguments),
         Command::Dev(arguments) => dev::run(&arguments, context.output),
-        Command::Key(command) => key::run(command),
+        Command::Key(command) => key::run(command, context),
         Command::Reader(command) => reader::run(&command, context),
         Command::Open(arguments) => reader::open(&arguments, context),
         Command::Genesis(command) => genesis::run(command),

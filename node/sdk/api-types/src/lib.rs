@@ -42,6 +42,7 @@ pub mod registers;
 #[doc(hidden)]
 pub mod schema;
 mod search;
+pub mod signers;
 mod sinks;
 pub mod status;
 #[doc(hidden)]

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 pub use self::{
     receipt::Receipt,
-    transaction::{Condition, Subject, Transaction},
+    transaction::{AllowTerm, Condition, Subject, Transaction},
 };
 
 /// The id of a transaction: 64 hexadecimal digits.

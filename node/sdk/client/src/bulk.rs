@@ -344,7 +344,7 @@ impl Question {
             ["v2", "outputs"] => query.contains("asset_id="),
             ["v1", "transactions", _]
             | ["v2", "assets" | "classes" | "records", _]
-            | ["v2", "accounts", _, "balances" | "statement"]
+            | ["v2", "accounts", _, "balances" | "signer" | "statement"]
             | ["v2", "assets", _, "standing" | "descendants"]
             | ["v2", "classes", _, "freezes"]
             | ["v2", "transactions", _, "refunds"]

@@ -45,6 +45,8 @@ pub struct Create {
     pub(crate) idempotency_key: Option<String>,
     /// The keyed hash of a [`crate::NamedRequest`].
     pub(crate) request: Option<String>,
+    /// The same by the issuer's former keys.
+    pub(crate) former_requests: Vec<String>,
     pub(crate) is_deterministic: bool,
     wait: Wait,
 }
@@ -63,6 +65,7 @@ impl Create {
             unchanged: Vec::new(),
             idempotency_key: None,
             request: None,
+            former_requests: Vec::new(),
             is_deterministic: false,
             wait: Wait::Committed,
         }
@@ -188,6 +191,9 @@ impl Client {
                 return self.create_again(creation, issuer, earlier.sent);
             }
             return Ok(earlier.sent);
+        }
+        if let Some(allowance) = &asset.terms.allow {
+            self.check_allowance(allowance)?;
         }
         // Another call with the same key may be faster.
         self.send(&creation.sign(issuer)?, asset.wait)
@@ -480,6 +486,9 @@ impl<'a> Creation<'a> {
         let mut made = Self { metadata, key, protection, class, ..self };
         if derives {
             let secret = made.secret.ok_or(SealingError::NeedsSecret)?;
+            if made.key.is_none() {
+                crate::check_former_keys(secret)?;
+            }
             let mut derived = made.protection.repeatable(&made.draft()?, &[secret], 0)?;
             derived.keys.extend(unsalted_key);
             if made.protection.salting == Salting::Off {
@@ -570,7 +579,8 @@ impl<'a> Creation<'a> {
             (None, None) => return Ok(None),
         };
         let Some(earlier) = Earlier::find(client, key, Height(0))? else { return Ok(None) };
-        let draft = free_form(&self.asset.data, &self.metadata);
+        let metadata = earlier.with_request(&self.metadata, &self.asset.former_requests);
+        let draft = free_form(&self.asset.data, &metadata);
         let outputs = earlier.transaction.outputs().iter().map(|it| (it.amount, &it.condition));
         let is_same = earlier.transaction.operation() == Operation::Create
             && outputs.eq(self.shares.iter().map(|it| (it.amount, &it.condition)))

@@ -342,6 +342,11 @@ pub enum Fault {
     /// The votes are not those for the motion that was asked for.
     #[error("returned the votes for another motion than was asked for")]
     OtherMotion,
+    /// Nothing shows that the second key may sign for the first, in whose place it has signed.
+    #[error(
+        "shows a signature by {1} for {0}, and no replacement that proves it: add the URL of another node"
+    )]
+    UnprovenSuccessor(crate::PublicKey, crate::PublicKey),
     /// A group is called committed, and a member is not shown with its signatures.
     #[error("says that the group is committed, and does not show its signed members")]
     UnprovenGroup,

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use cairn_base::clock;
+use cairn_keys::former_keys;
 use cairn_ledger::{
     idempotency::IdempotencyKey,
     ids::Hash,
@@ -14,7 +15,7 @@ use crate::{
     Client, Difference, Error, Fault, Height, Notice, Parsed, PaymentError, Protection, PublicKey,
     Result, SealingError, Sent, Signed, SigningKey, TransactionId, Transfer, Transient,
     erased::erased_in, http::Response, sending::signed_transaction, terms::repeatable,
-    transfer::payment::Payment,
+    transfer::payment::Payment, writes::has_request,
 };
 
 /// The key for a text, if there is one. Fails on a ledger that takes no writes.
@@ -157,7 +158,12 @@ impl Earlier {
         let own = self.transaction.bytes();
         let is_erased = self.transaction.mark().is_some();
         let sealed = Sealed::read(own);
-        let (equal, is_certain) = sealed.compare(draft, signer.filter(|it| !it.is_external()));
+        let formers = signer.map(former_keys).unwrap_or_default();
+        let has_signed = |key: &&SigningKey| {
+            !key.is_external() && self.transaction.signing_keys().any(|it| it.1 == key.signer())
+        };
+        let signer = signer.into_iter().chain(formers.iter().map(|key| &**key)).find(has_signed);
+        let (equal, is_certain) = sealed.compare(draft, signer);
         if !is_certain {
             client.notify(&Notice::NotCompared(self.sent.id));
         }
@@ -170,6 +176,15 @@ impl Earlier {
         };
         let draft = sealed.nested(draft);
         content(in_clear(own, &equal).as_bytes()).is_some_and(|it| Some(it) == content(&draft))
+    }
+
+    /// Metadata with its term `idempotency`, if that has one of these hashes of a request.
+    pub(crate) fn with_request(&self, metadata: &str, requests: &[String]) -> String {
+        let used = requests.iter().find(|request| has_request(&self.transaction, request));
+        match self.transaction.idempotency_key().zip(used) {
+            Some((key, request)) => key.add_with(Some(request), metadata),
+            None => metadata.to_owned(),
+        }
     }
 
     /// Fails unless it seals the fields of a draft for the readers that the caller has named, or is erased.

@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod accounts;
+mod allowances;
 #[doc(hidden)]
 pub mod api_keys;
 mod attest;
@@ -51,6 +52,7 @@ mod reads;
 mod receipts;
 mod records;
 mod recovery;
+mod replacements;
 mod reversal;
 mod sealing;
 mod search;
@@ -73,6 +75,7 @@ pub use cairn_ledger::{
     condition::Condition,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     signature::SigningKey,
+    signers::{Allowance, Price},
     terms::Subject,
     transaction::{Operation, Parsed, build::Share, prepared::Prepared},
 };
@@ -80,6 +83,7 @@ pub use cairn_seal::{self as seal, ReaderKeys};
 pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError, digest, read};
 
 pub use self::{
+    allowances::Sale,
     authority::{AuthorityAct, FreezeTarget},
     builder::Builder,
     certified::CertifiedRead,
@@ -121,6 +125,7 @@ pub use self::{
     groups::signed_unit,
     lineage::RecallRequest,
     moves::move_deadline,
+    replacements::check_former_keys,
     sealing::{Protection, Repeatable},
     terms::terms_in,
     unspent::{condition_of, output_condition},
@@ -129,7 +134,11 @@ pub use self::{
 /// Addresses, private keys, and the key files of the `cairn` command.
 pub mod keys {
     pub use cairn_api_types::address::{AddressError, address_of, parse_key};
-    pub use cairn_keys::{InvalidKey, KeyFileError, generate, load, parse, private_text, save};
+    #[doc(hidden)]
+    pub use cairn_keys::former_keys;
+    pub use cairn_keys::{
+        InvalidKey, KeyFileError, generate, load, parse, private_text, save, successor_of,
+    };
 
     pub use crate::derivation::MasterSecret;
 }

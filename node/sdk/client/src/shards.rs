@@ -11,6 +11,7 @@ mod merged;
 mod moving;
 mod placement;
 mod repetitions;
+mod replacements;
 mod statement;
 mod writes;
 

@@ -42,6 +42,8 @@ pub struct Transfer {
     pub(crate) idempotency_key: Option<String>,
     /// The keyed hash of a [`crate::NamedRequest`].
     pub(crate) request: Option<String>,
+    /// The same by the payer's former keys.
+    pub(crate) former_requests: Vec<String>,
     /// The payment that it pays back. Without `repays` it is the term `reverses`.
     pub(crate) reverses: Option<TransactionId>,
     pub(crate) repays: Option<cairn_ledger::refund::Refund>,
@@ -62,6 +64,7 @@ impl Transfer {
             terms: Terms::default(),
             idempotency_key: None,
             request: None,
+            former_requests: Vec::new(),
             reverses: None,
             repays: None,
             wait: Wait::Committed,

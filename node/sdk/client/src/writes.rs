@@ -37,7 +37,7 @@ use cairn_ledger::limits::GROUP_MEMBERS_MAX;
 use self::queued::{Checked, QueuedRequest};
 pub(crate) use self::{
     queue::{Account, Queues},
-    repetition::{RequestSecrets, Term},
+    repetition::{RequestSecrets, Term, has_request},
 };
 pub use self::{
     repetition::{NameUse, NamedRequest},

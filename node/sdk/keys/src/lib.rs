@@ -1,6 +1,9 @@
 //! Key files: comment lines and a 32-byte seed in base58. They are readable by their owner only,
 //! written atomically and never overwritten.
 //!
+//! The file of a successor also has a line `address: …`, and a line `former: …` for each former key, the oldest first.
+//! They are no comments, so a program that does not know them refuses the file, and cannot act for the wrong address.
+//!
 //! With the feature `member`, the module of that name also signs with a member key in a KMS or HSM.
 
 #[doc(hidden)]
@@ -9,6 +12,7 @@ pub mod api;
 pub mod member;
 #[doc(hidden)]
 pub mod seed;
+mod succession;
 
 use std::{
     fs::{self, OpenOptions},
@@ -17,6 +21,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cairn_api_types::address::{address_of, parse_key};
 use cairn_ledger::{ids::base58, signature::SigningKey};
 
 use cairn_base::exit::{ExitCode, Failure};
@@ -26,8 +31,13 @@ use cairn_base::{
     text,
 };
 
-/// Maximum size of a key file in bytes; larger files are rejected.
-const KEY_FILE_BYTES_MAX: u64 = 4096;
+pub use self::succession::{former_keys, has_all_former_keys, successor_of};
+
+/// Maximum size of a key file in bytes, with room for 1,000 former keys; larger files are rejected.
+const KEY_FILE_BYTES_MAX: u64 = 64 << 10;
+
+const ADDRESS: &str = "address: ";
+const FORMER: &str = "former: ";
 
 /// Why a key file cannot be read or written. The message never contains the content of the file.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +62,7 @@ pub enum KeyFileError {
 #[non_exhaustive]
 pub enum InvalidKey {
     /// The file has so many bytes.
-    #[error("it has {0} bytes; a key file has less than 200")]
+    #[error("it has {0} bytes, which are too many for a key file")]
     TooLarge(u64),
     /// Besides comments it has no line, or several.
     #[error("it must have one line with a private key, besides lines that start with #")]
@@ -60,6 +70,9 @@ pub enum InvalidKey {
     /// Its line is no seed in base58.
     #[error("not a private key, which has 32 bytes in base58 (43 or 44 characters)")]
     Encoding,
+    /// It is the file of a successor, without exactly one valid address.
+    #[error("a successor needs one line `address: …` with the address for which it signs")]
+    Address,
 }
 
 impl From<KeyFileError> for Failure {
@@ -85,9 +98,20 @@ fn first_valid_key(mut seeds: impl FnMut() -> [u8; 32]) -> SigningKey {
     }
 }
 
-/// The private key as text: its seed in base58. That of an external key is empty.
+/// The private key as text: its seed in base58. That of an external key is empty. A successor has lines before it, for
+/// its address and for its former keys after the last external one.
 pub fn private_text(key: &SigningKey) -> String {
-    if key.is_external() { String::new() } else { base58(&key.seed()) }
+    if key.is_external() {
+        return String::new();
+    }
+    let mut lines = vec![base58(&key.seed())];
+    let formers = former_keys(key).into_iter().take_while(|former| !former.is_external());
+    lines.extend(formers.map(|former| format!("{FORMER}{}", base58(&former.seed()))));
+    if key.signer() != key.public() {
+        lines.push(format!("{ADDRESS}{}", address_of(&key.public())));
+    }
+    lines.reverse();
+    lines.join("\n")
 }
 
 /// Marks a key that no validator has used yet. A validator removes the line when it creates the
@@ -99,7 +123,7 @@ pub fn file_text(key: &SigningKey, unused: bool) -> String {
     format!(
         "# Cairn private key (ed25519). Whoever reads the last line can sign as its owner.\n\
          # public key: {}\n{}{}\n",
-        key.public(),
+        key.signer(),
         if unused { format!("{UNUSED}\n") } else { String::new() },
         private_text(key)
     )
@@ -206,9 +230,26 @@ pub fn load(path: impl AsRef<Path>) -> Result<SigningKey, KeyFileError> {
 /// # Errors
 /// When the text does not hold exactly one key.
 pub fn parse(file: &str) -> Result<SigningKey, InvalidKey> {
-    let mut lines =
-        file.lines().map(text::bare).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let (Some(line), None) = (lines.next(), lines.next()) else { return Err(InvalidKey::Lines) };
+    let mut addresses = Vec::new();
+    let mut formers = Vec::new();
+    let mut own = Vec::new();
+    for line in file.lines().map(text::bare) {
+        match (line.strip_prefix(ADDRESS), line.strip_prefix(FORMER)) {
+            (Some(address), _) => addresses.push(parse_key(address).ok()),
+            (_, Some(former)) => formers.push(decode(former)?),
+            _ if line.is_empty() || line.starts_with('#') => {}
+            _ => own.push(line),
+        }
+    }
+    let [line] = own[..] else { return Err(InvalidKey::Lines) };
+    match addresses[..] {
+        [] if formers.is_empty() => decode(line),
+        [Some(address)] => Ok(succession::after(formers, decode(line)?, address)),
+        _ => Err(InvalidKey::Address),
+    }
+}
+
+fn decode(line: &str) -> Result<SigningKey, InvalidKey> {
     let mut seed = [0; 32];
     five8::decode_32(line, &mut seed).map_err(|_| InvalidKey::Encoding)?;
     Ok(SigningKey::from_seed(seed))
@@ -253,6 +294,26 @@ mod tests {
         let mut seeds = [133_013, 7].map(seed).into_iter();
         let key = first_valid_key(|| seeds.next().unwrap());
         assert_eq!(key.seed(), seed(7));
+    }
+
+    #[test]
+    fn the_file_of_a_successor_keeps_its_address_and_its_former_keys() {
+        let [first, second, third] = [1, 2, 3].map(|seed| SigningKey::from_seed([seed; 32]));
+        let line = |name: &str, key: &SigningKey| format!("{name}{}\n", base58(&key.seed()));
+        let address = format!("{ADDRESS}{}\n", address_of(&first.public()));
+
+        let text = [address.clone(), line(FORMER, &second), line("", &third)].concat();
+        assert!(!has_all_former_keys(&parse(&text).unwrap()), "it lacks the first key");
+
+        let text =
+            [address, line(FORMER, &first), line(FORMER, &second), line("", &third)].concat();
+        let key = parse(&text).unwrap();
+        assert_eq!((key.public(), key.signer()), (first.public(), third.public()));
+        assert!(has_all_former_keys(&key));
+        assert_eq!(private_text(&key) + "\n", text);
+
+        let without_address = text.split_once('\n').unwrap().1;
+        assert_eq!(parse(without_address).unwrap_err(), InvalidKey::Address);
     }
 
     #[test]

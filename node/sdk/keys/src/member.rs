@@ -65,10 +65,18 @@ impl MemberKey {
         }
     }
 
-    /// The public key.
+    /// The address for which it signs. That is its public key, unless it is a successor.
     pub fn public(&self) -> PublicKey {
         match self {
             Self::Local(key) => SigningKey::public(key),
+            Self::External(signer) => signer.settings.address.unwrap_or(signer.public()),
+        }
+    }
+
+    /// The key that verifies its signatures.
+    pub fn own_key(&self) -> PublicKey {
+        match self {
+            Self::Local(key) => SigningKey::signer(key),
             Self::External(signer) => signer.public(),
         }
     }
@@ -78,6 +86,14 @@ impl MemberKey {
     /// # Errors
     /// When the signer fails.
     pub fn for_owner(self) -> Result<SigningKey, Failure> {
+        let address = self.public();
+        let files = self.signer().map(|it| it.settings.former_keys.clone()).unwrap_or_default();
+        let formers = files.iter().map(|file| Self::read(file)?.signing_key());
+        let formers = formers.collect::<Result<_, _>>()?;
+        Ok(crate::succession::after(formers, self.signing_key()?, address))
+    }
+
+    fn signing_key(self) -> Result<SigningKey, Failure> {
         match self {
             Self::Local(key) => Ok(SigningKey::from_seed(key.seed())),
             Self::External(signer) => {

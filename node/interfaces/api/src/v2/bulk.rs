@@ -21,7 +21,7 @@ use super::{
     federation, idempotency, lineage,
     openapi::CommonFailures,
     parameters::QueryParameters,
-    records, refunds, respond, select, standing,
+    records, refunds, respond, select, signers, standing,
 };
 use crate::{
     Api, ApiState, HEIGHT, PathSegment, access::charge_further_request, error::ApiError, v1,
@@ -136,6 +136,7 @@ async fn run_handler(api: Arc<Api>, read: BulkRead) -> Result<Response, ApiError
             accounts::get_balances(&api, key, &uri, Duration::ZERO).await?
         }
         ["v2", "accounts", key, "statement"] => accounts::statement(api, segment(key), uri).await,
+        ["v2", "accounts", key, "signer"] => signers::signer(api, segment(key), uri).await,
         ["v2", "assets", id] if id != "count" => assets::one(api, segment(id), uri).await,
         ["v2", "assets", id, "standing"] => standing::of_asset(api, segment(id), uri).await,
         ["v2", "assets", id, "descendants"] => lineage::descendants(api, segment(id), uri).await,

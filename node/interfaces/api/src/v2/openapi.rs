@@ -17,7 +17,7 @@ use utoipa::{IntoResponses, OpenApi};
 use super::{
     accounts, assets, batch, blocks, bulk, classes, digests, erasures, federation, feed, funds,
     idempotency, lineage, links, lookups, motions, moves, parameters::QueryParameters, policy,
-    receipts, records, refunds, related, select, standing, stream, transactions,
+    receipts, records, refunds, related, select, signers, standing, stream, transactions,
 };
 use crate::{ApiState, PathSegment, certified, error::ApiError, json_text};
 
@@ -51,7 +51,8 @@ pub(super) enum CommonFailures {
 }
 
 /// The routes that read the search index.
-const SEARCH_ROUTES: [&str; 12] = [
+const SEARCH_ROUTES: [&str; 13] = [
+    "allowances",
     "assets",
     "assets/count",
     "assets/{id}/descendants",
@@ -102,6 +103,9 @@ const SEARCH_ROUTES: [&str; 12] = [
         standing::of_asset,
         standing::admissions,
         standing::freezes,
+        signers::signer,
+        signers::allowances,
+        signers::allowance,
         records::list,
         records::count,
         records::one,

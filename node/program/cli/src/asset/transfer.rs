@@ -108,7 +108,8 @@ impl Change {
         let home = ledgers.home(&self.asset)?;
         let paid = |text: &str| {
             let forms = payer.map(|payer| home.library().key_forms(payer, text));
-            let forms = forms.as_ref().map_or(vec![text], |[plain, keyed]| vec![plain, keyed]);
+            let forms =
+                forms.as_ref().map_or(vec![text], |all| all.iter().map(String::as_str).collect());
             let reports = home.library().find_idempotency_keys(owner, &forms).map_err(failure)?;
             Ok::<_, Failure>(reports.into_iter().flatten().find_map(|report| report.id))
         };

@@ -166,6 +166,49 @@ struct Terms {
     reverses: Id,
     #[schema(required = false)]
     repays: RepaysTerm,
+    /// From protocol 7 on: the key that replaces the key that a statement is about.
+    #[schema(required = false)]
+    successor: PublicKey,
+    #[schema(required = false)]
+    allow: AllowTerm,
+    #[schema(required = false)]
+    allowance: AllowanceTerm,
+}
+
+/// From protocol 7 on: the key that a statement is about may transfer `amount` shares of the signer before `until`.
+#[derive(ToSchema)]
+pub struct AllowTerm {
+    asset: Id,
+    amount: Amount,
+    /// In milliseconds since 1970.
+    until: u64,
+    #[schema(required = false)]
+    price: AllowancePrice,
+}
+
+/// What the owner gets for the whole amount of an allowance.
+#[derive(ToSchema)]
+struct AllowancePrice {
+    asset: Id,
+    amount: Amount,
+}
+
+/// From protocol 7 on: a spender signs a TRANSFER in place of the owner. `number` and `total` continue the earlier uses.
+#[derive(ToSchema)]
+struct AllowanceTerm {
+    id: Id,
+    spender: PublicKey,
+    number: u32,
+    total: Amount,
+    #[schema(required = false)]
+    payment: PricePayment,
+}
+
+/// The output that pays the price of an allowance, and its transaction's index in the group.
+#[derive(ToSchema)]
+struct PricePayment {
+    member: u32,
+    output: u32,
 }
 
 /// From protocol 7 on: the first output of a TRANSFER pays `payment` back. `number` and `total` continue the earlier

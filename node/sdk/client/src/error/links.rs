@@ -96,6 +96,12 @@ pub enum ShardError {
         joined(.0, ", ")
     )]
     OtherShards(Vec<String>),
+    /// The first shard has replaced a key, and these have not, or do not answer.
+    #[error(
+        "the key is replaced on the first shard, but may still sign on {}: check their links, and repeat this",
+        .0.join(", ")
+    )]
+    NotReplaced(Vec<String>),
     /// This shard has another transaction with the idempotency key.
     #[error("another transaction has used this idempotency key, on {0}; nothing was moved")]
     KeyUsed(String),

@@ -152,6 +152,11 @@ pub enum TermsError {
         "this is a voucher, whose shares are issued only at its home: as asset {0} on chain {1}"
     )]
     Voucher(TransactionId, ChainId),
+    /// A successor lacks a former key of this address, and only its secret finds what that key has written.
+    #[error(
+        "this key lacks a former key of {0}, so it cannot tell whether that one has made this write: add the former keys to its file, or use an idempotency key that is no sealed value; nothing was sent"
+    )]
+    FormerKeyMissing(PublicKey),
     /// The id is not that of a statement.
     #[error("{0} is no statement")]
     NoStatement(TransactionId),

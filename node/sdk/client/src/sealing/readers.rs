@@ -174,6 +174,8 @@ impl Client {
         let statement =
             signed_transaction(&report).filter(|it| it.idempotency_key() == Some(&wanted));
         let statement = statement.ok_or_else(|| answer.invalid(Fault::OtherIdempotencyKey))?;
+        // A validator that is asked alone has no second opinion.
+        self.0.parent.as_ref().unwrap_or(self).prove_signers(&statement)?;
         let published = |key| PublishedKey { key, number: place.number, statement: statement.id() };
         Ok(place.key_in(&statement).map(published).map_or(Entry::Unreadable, Entry::Key))
     }

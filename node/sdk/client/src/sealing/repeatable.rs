@@ -5,6 +5,7 @@ use cairn_api_types::{
     Report,
     lookup::{LOOKUP_MAX, Lookup, LookupKey, LookupResult},
 };
+use cairn_keys::former_keys;
 use cairn_ledger::{
     idempotency::IdempotencyKey, ids::Hash, json::Value, terms::Terms, transaction::claimed_id,
 };
@@ -36,6 +37,18 @@ pub struct Repeatable {
     draft: Vec<u8>,
 }
 
+impl Repeatable {
+    /// Lets the same write by a former key count as this one.
+    #[doc(hidden)]
+    pub fn include(&mut self, former: Self) {
+        if former.ids.is_empty() || !has_data(&former.draft) {
+            self.ids.extend(claimed_id(&former.signed));
+        }
+        self.ids.extend(former.ids);
+        self.keys.extend(former.keys);
+    }
+}
+
 impl Protection {
     /// Salts, seals and signs a draft. The secret is that of the first key that signs. `copy` tells equal writes
     /// apart, from 0.
@@ -45,7 +58,13 @@ impl Protection {
         keys: &[&SigningKey],
         copy: u64,
     ) -> Result<Repeatable> {
-        self.repeatable_with_key(draft, keys, copy, &|derived| derived)
+        let mut write = self.repeatable_with_key(draft, keys, copy, &|derived| derived)?;
+        // A write of several keys spends named outputs, so it cannot be made twice.
+        let [key] = keys else { return Ok(write) };
+        for former in former_keys(key) {
+            write.include(self.repeatable_with_key(draft, &[&*former], copy, &|derived| derived)?);
+        }
+        Ok(write)
     }
 
     /// The same with the idempotency key that `key_of` makes of the derived one. Both count as this write.

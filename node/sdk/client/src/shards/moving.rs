@@ -317,10 +317,10 @@ impl Spread<'_> {
 /// Whether a shard has committed a transaction with the idempotency key of a move.
 fn has_run(shard: &Client, wanted: &Move, payer: &SigningKey) -> Result<bool> {
     let Some(text) = &wanted.idempotency_key else { return Ok(false) };
-    let [plain, concealed] = shard.key_forms(payer, text);
+    let forms = shard.key_forms(payer, text);
     let ask = |it: &Client| {
         it.current_height()?;
-        Ok(it.has_used(payer.public(), &plain)? || it.has_used(payer.public(), &concealed)?)
+        forms.iter().try_fold(false, |found, text| Ok(found || it.has_used(payer.public(), text)?))
     };
     shard.agreed_or_proven(EARLIER_RUN, ask).map_err(|it| shard.needed(it))
 }

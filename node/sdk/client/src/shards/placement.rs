@@ -54,6 +54,9 @@ impl Shards {
         if let Some(chain) = asset.terms.chain {
             return self.of_chain(chain).map(Some);
         }
+        if let Some(allowance) = &asset.terms.allow {
+            return self.home(&allowance.asset).map(Some);
+        }
         match (asset.terms.about, asset.terms.issue) {
             (Some(Subject::Key(_)), _) => return Ok(Some(self.first())),
             (Some(Subject::Asset(id)), _) | (_, Some(id)) => return self.home(&id).map(Some),

@@ -175,7 +175,8 @@ impl Payment {
             end: None,
             transfer,
         };
-        if let Some(plain) = key.filter(|_| secret.is_some() && payment.seals_its_key()) {
+        if let Some((plain, secret)) = key.zip(secret).filter(|_| payment.seals_its_key()) {
+            crate::check_former_keys(secret)?;
             let concealed = std::mem::replace(&mut payment.other_keys[0], plain);
             payment.metadata = payment.metadata_with(&concealed);
             payment.key = Some(concealed);
@@ -366,7 +367,9 @@ impl Payment {
             return Err(earlier.differs(Difference::Recipients));
         }
         let metadata = transaction.idempotency_key().map(|key| self.metadata_with(key));
-        let draft = free_form("null", metadata.as_ref().unwrap_or(&self.metadata));
+        let metadata = metadata.as_ref().unwrap_or(&self.metadata);
+        let draft =
+            free_form("null", &earlier.with_request(metadata, &self.transfer.former_requests));
         if !earlier.has_content(client, &draft, self.comparer(payer)) {
             return Err(earlier.differs(match self.transfer.request {
                 Some(_) => Difference::Request,

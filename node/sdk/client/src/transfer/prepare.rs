@@ -117,9 +117,8 @@ impl Transfer {
     ) -> Result<Option<Template<'_>>> {
         let forms = keys_of(payer.public(), &self.key_forms(client, Some(payer)));
         let mut payment = Payment::of(self, client, &[payer.public()], Some(payer))?;
-        if let Some(other) = payment.other_keys.first().copied()
-            && let Some(earlier) = Earlier::find(client, &other, Height(0))?
-        {
+        for other in payment.other_keys.clone() {
+            let Some(earlier) = Earlier::find(client, &other, Height(0))? else { continue };
             if other != forms[0] {
                 return Err(earlier.differs(Difference::Metadata));
             }

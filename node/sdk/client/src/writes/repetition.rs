@@ -10,6 +10,7 @@ pub(super) mod uses;
 
 use std::sync::Arc;
 
+use cairn_keys::former_keys;
 use cairn_ledger::{idempotency::IdempotencyKey, ids::Hash};
 use ring::hmac;
 use sha2::{Digest, Sha256};
@@ -21,7 +22,8 @@ use self::{
 };
 use super::{Change, Step, WriteRequest};
 use crate::{
-    Client, Create, Height, Parsed, PublicKey, Result, Sent, SigningKey, Transfer, terms::value_of,
+    Client, Create, Height, Parsed, PublicKey, Result, Sent, SigningKey, Transfer,
+    check_former_keys, terms::value_of,
 };
 
 /// An idempotency key, and the request for which it stands.
@@ -85,8 +87,8 @@ impl NamedRequest {
 
     /// The same with the concealed form of its key among the spellings.
     pub(super) fn in_all_forms(&self, client: &Client, payer: &SigningKey) -> Self {
-        let concealed = client.concealed(payer, &self.key);
-        let spellings = self.spellings.iter().cloned().chain([concealed]).collect();
+        let concealed = client.key_forms(payer, &self.key).into_iter().skip(1);
+        let spellings = self.spellings.iter().cloned().chain(concealed).collect();
         Self { spellings, ..self.clone() }
     }
 
@@ -99,18 +101,27 @@ impl NamedRequest {
         IdempotencyKey::of_text(payer, &format!("{}\0closed", self.key))
     }
 
-    /// The hash of the request for one idempotency key, keyed with the secret of its payer.
-    fn hash_for(&self, key: &IdempotencyKey, payer: &SigningKey) -> String {
-        self.hash_with(key, &request_secret(payer))
+    /// Whether a transaction has its hash for an idempotency key, by the secret of the payer or of a former key.
+    fn has_made(&self, client: &Client, transaction: &Parsed, payer: &SigningKey) -> bool {
+        let is_by = |signer: &SigningKey| {
+            let secret = client.0.state.request_secrets.of(signer);
+            let hash = transaction.idempotency_key().map(|key| self.hash_with(key, &secret));
+            hash.is_some_and(|hash| has_request(transaction, &hash))
+        };
+        is_by(payer) || former_keys(payer).iter().any(|former| is_by(former))
     }
 
+    /// The hash of the request for one idempotency key, keyed with the secret of its payer.
     fn hash_with(&self, key: &IdempotencyKey, secret: &hmac::Key) -> String {
         let text = format!("cairn/request/1 {} {}", key.hash, self.request);
         Hash(hmac::sign(secret, text.as_bytes()).as_ref().as_chunks().0[0]).to_string()
     }
 
-    fn first_hash(&self, payer: &SigningKey) -> String {
-        self.hash_for(&IdempotencyKey::of_text(payer.public(), &self.key), payer)
+    /// Its hash by the payer, and those by the former keys.
+    fn first_hashes(&self, payer: &SigningKey) -> (Option<String>, Vec<String>) {
+        let key = IdempotencyKey::of_text(payer.public(), &self.key);
+        let hash = |signer: &SigningKey| self.hash_with(&key, &request_secret(signer));
+        (Some(hash(payer)), former_keys(payer).iter().map(|former| hash(former)).collect())
     }
 }
 
@@ -119,7 +130,7 @@ impl Transfer {
     /// external signer notices other sealed values too.
     pub fn named_request(self, name: &NamedRequest, payer: &SigningKey) -> Self {
         let mut transfer = self.idempotency_key(name.key.as_str());
-        transfer.request = Some(name.first_hash(payer));
+        (transfer.request, transfer.former_requests) = name.first_hashes(payer);
         transfer
     }
 }
@@ -128,7 +139,7 @@ impl Create {
     /// Names the creation and its request: see [`Transfer::named_request`].
     pub fn named_request(self, name: &NamedRequest, issuer: &SigningKey) -> Self {
         let mut creation = self.idempotency_key(name.key.as_str());
-        creation.request = Some(name.first_hash(issuer));
+        (creation.request, creation.former_requests) = name.first_hashes(issuer);
         creation
     }
 }
@@ -146,6 +157,7 @@ impl WriteRequest {
         if let Some(name) = self.concealable_name() {
             for step in &self.steps {
                 if step.seals_text(client, &name.key)? {
+                    self.steps.iter().try_for_each(|step| check_former_keys(step.payer()))?;
                     return Ok(self.terms_with(client, |name| self.concealed_keys(client, name)));
                 }
             }
@@ -157,8 +169,18 @@ impl WriteRequest {
     /// concealed form.
     pub(crate) fn key_forms(&self, client: &Client) -> Vec<StepKeys> {
         let spellings = self.name.iter().flat_map(|name| &name.spellings);
-        let concealed = self.concealable_name().map(|name| self.concealed_keys(client, name));
-        spellings.map(|text| self.keys(|_| text.clone())).chain(concealed).collect()
+        let mut forms = Vec::from_iter(spellings.map(|text| self.keys(|_| text.clone())));
+        let Some(name) = self.concealable_name() else { return forms };
+        // The payers may have been replaced at different times, and the keys of any one of them find a request.
+        let formers = self.steps.iter().map(|step| former_keys(step.payer()).len()).max();
+        forms.push(self.concealed_keys(client, name));
+        for age in 0..formers.unwrap_or(0) {
+            forms.push(self.keys(|payer| {
+                let formers = former_keys(payer);
+                client.concealed(formers.get(age).map_or(payer, |key| &**key), &name.key)
+            }));
+        }
+        forms
     }
 
     /// That of a payment, or one that a gateway's caller has spelled. Other names, such as those of events, save the
@@ -212,16 +234,17 @@ pub(super) fn step_key(payer: PublicKey, text: &str, before: usize) -> Idempoten
 /// A step whose idempotency key is used.
 struct UsedStep {
     at: usize,
-    key: IdempotencyKey,
     key_use: KeyUse,
 }
 
 impl Client {
     /// The texts under which the ledger may have a payment's idempotency key: the key itself, and the concealed form
-    /// of a payment that seals it. Only the payer can compute that.
+    /// of a payment that seals it. Only the payer can compute that. Those of its former keys follow, the oldest last.
     #[doc(hidden)]
-    pub fn key_forms(&self, payer: &SigningKey, text: &str) -> [String; 2] {
-        [text.to_owned(), self.concealed(payer, text)]
+    pub fn key_forms(&self, payer: &SigningKey, text: &str) -> Vec<String> {
+        let mut forms = vec![text.to_owned(), self.concealed(payer, text)];
+        forms.extend(former_keys(payer).iter().map(|former| self.concealed(former, text)));
+        forms
     }
 
     fn concealed(&self, payer: &SigningKey, text: &str) -> String {
@@ -235,14 +258,14 @@ impl Client {
     pub fn name_uses(&self, names: &[&NamedRequest], payer: &SigningKey) -> Result<Vec<NameUse>> {
         let key = |name: &NamedRequest| IdempotencyKey::of_text(payer.public(), &name.key);
         let wanted = Vec::from_iter(names.iter().map(|name| name.wanted(key(name))));
-        let secret = self.0.state.request_secrets.of(payer);
         let mut uses = Vec::new();
         for (name, key_use) in names.iter().zip(self.key_uses(&wanted, Height(0))?) {
-            let hash = name.hash_with(&key(name), &secret);
             uses.push(match key_use? {
                 None => NameUse::Unused,
                 Some(key_use) if key_use.is_unreadable() => NameUse::Unreadable,
-                Some(KeyUse::Stored(earlier)) if has_request(&earlier.transaction, &hash) => {
+                Some(KeyUse::Stored(earlier))
+                    if name.has_made(self, &earlier.transaction, payer) =>
+                {
                     NameUse::SameRequest
                 }
                 Some(_) => NameUse::OtherRequest,
@@ -277,8 +300,8 @@ impl Client {
             let used_steps = |keys: StepKeys| -> Result<Vec<UsedStep>> {
                 let own = Vec::from_iter(uses.by_ref().take(keys.len()));
                 let mut used = Vec::new();
-                for ((at, key), key_use) in keys.into_iter().zip(own) {
-                    used.extend(key_use?.map(|key_use| UsedStep { at, key, key_use }));
+                for ((at, _), key_use) in keys.into_iter().zip(own) {
+                    used.extend(key_use?.map(|key_use| UsedStep { at, key_use }));
                 }
                 Ok(used)
             };
@@ -306,17 +329,17 @@ impl Client {
             wanted.extend(payers.iter().map(|payer| name.wanted(step_key(*payer, text, 0))));
         }
         for signer in signers {
-            let concealed = self.concealed(signer, &name.key);
-            wanted.push(name.wanted(step_key(signer.public(), &concealed, 0)));
+            let concealed = self.key_forms(signer, &name.key).into_iter().skip(1);
+            wanted.extend(concealed.map(|text| name.wanted(step_key(signer.public(), &text, 0))));
         }
         let uses = self.key_uses(&wanted, self.current_height()?)?;
         for (at, key_use) in uses.into_iter().enumerate() {
             let Some(key_use) = key_use? else { continue };
-            let signer = &signers[at % signers.len()];
-            let hash = name.hash_for(&wanted[at].key, signer);
+            let signer = signers.iter().find(|signer| signer.public() == wanted[at].key.payer);
+            let signer = signer.expect("each key belongs to a signer");
             let name = &name.in_all_forms(self, signer);
             return match &key_use {
-                KeyUse::Stored(earlier) if has_request(&earlier.transaction, &hash) => {
+                KeyUse::Stored(earlier) if name.has_made(self, &earlier.transaction, signer) => {
                     self.whole_result(name, &payers, &key_use).map(Some)
                 }
                 KeyUse::Pruned(_) => self.whole_result(name, &payers, &key_use).map(Some),
@@ -348,7 +371,7 @@ impl Client {
         let name = name.as_ref().expect("only a name gives keys");
         let mut is_proven = false;
         let mut all_sent = Vec::new();
-        for UsedStep { at, key, key_use } in used {
+        for UsedStep { at, key_use } in used {
             let step = &steps[*at];
             let sent = match key_use {
                 KeyUse::Stored(earlier) if earlier.transaction.mark().is_some() => {
@@ -356,8 +379,7 @@ impl Client {
                 }
                 KeyUse::Stored(earlier) => {
                     is_proven = true;
-                    let hash = name.hash_with(key, &self.0.state.request_secrets.of(step.payer()));
-                    has_request(&earlier.transaction, &hash).then_some(earlier.sent)
+                    name.has_made(self, &earlier.transaction, step.payer()).then_some(earlier.sent)
                 }
                 KeyUse::Pruned(pruned) => step.as_pruned(self, pruned)?,
                 KeyUse::Closed(_) => None,
@@ -395,7 +417,7 @@ impl Client {
 /// Whether the transactions of all steps of a request were committed together, in that order and without others.
 fn are_one_group(used: &[UsedStep]) -> bool {
     let first = used[0].key_use.place();
-    used.iter().all(|UsedStep { at, key_use, .. }| {
+    used.iter().all(|UsedStep { at, key_use }| {
         let place = key_use.place();
         let has_size = match key_use {
             KeyUse::Stored(earlier) => {
@@ -433,7 +455,7 @@ impl Term {
 }
 
 /// Whether the term `idempotency` of a transaction was made with this [`Term::request`].
-fn has_request(transaction: &Parsed, request: &str) -> bool {
+pub(crate) fn has_request(transaction: &Parsed, request: &str) -> bool {
     let found = request_in(&String::from_utf8_lossy(transaction.bytes()));
     found == Some(Hash(Sha256::digest(request).into()).to_string())
 }

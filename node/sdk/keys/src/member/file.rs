@@ -7,6 +7,7 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use cairn_api_types::address::parse_key;
 use cairn_base::text;
 use cairn_ledger::{ids::PublicKey, signature};
 use serde::Deserialize;
@@ -24,6 +25,10 @@ const SPKI_PREFIX: &str = "MCowBQYDK2VwAyEA";
 #[derive(Debug)]
 pub(crate) struct Settings {
     pub(crate) public_key: PublicKey,
+    /// The address for which it signs as a successor.
+    pub(crate) address: Option<PublicKey>,
+    /// The files of the keys that did so before, the oldest first.
+    pub(crate) former_keys: Vec<PathBuf>,
     pub(crate) transport: Transport,
     pub(crate) timeout: Duration,
     /// Another user who owns the file or its directory, and so chooses the command.
@@ -40,6 +45,9 @@ pub(crate) enum Transport {
 #[serde(deny_unknown_fields)]
 struct Fields {
     public_key: String,
+    address: Option<String>,
+    #[serde(default)]
+    former_keys: Vec<PathBuf>,
     command: Option<Vec<String>>,
     socket: Option<PathBuf>,
     timeout_seconds: Option<u64>,
@@ -68,7 +76,7 @@ pub(crate) fn read(path: &Path, user: u32) -> Result<Option<Settings>, String> {
 
 /// Relative paths begin at `directory`. No error quotes a value, which may contain a PIN.
 pub(crate) fn parse(text: &str, directory: &Path) -> Result<Settings, String> {
-    let Fields { public_key, command, socket, timeout_seconds } =
+    let Fields { public_key, address, former_keys, command, socket, timeout_seconds } =
         toml::from_str(text).map_err(|error| {
             let before = text.bytes().take(error.span().map_or(0, |it| it.start));
             format!(
@@ -94,8 +102,15 @@ pub(crate) fn parse(text: &str, directory: &Path) -> Result<Settings, String> {
     if !public_key.fits_transactions() {
         return Err(format!("{public_key} is too short for transactions: generate another key"));
     }
+    let address = address.map(|text| parse_key(&text)).transpose();
+    let address = address.map_err(|error| format!("`address`: {error}"))?;
+    if address.is_none() && !former_keys.is_empty() {
+        return Err("`former_keys` needs the `address` for which it signs".to_owned());
+    }
     Ok(Settings {
         public_key,
+        address,
+        former_keys: former_keys.iter().map(|file| directory.join(file)).collect(),
         transport,
         timeout: Duration::from_secs(seconds),
         foreign_owner: None,

@@ -33,7 +33,7 @@ const CHECK_TAG: &[u8] = b"cairn/signer-check/1";
 /// A command or socket that signs with one key. It gets one request at a time.
 #[derive(Debug)]
 pub struct Signer {
-    settings: Settings,
+    pub(super) settings: Settings,
     callers: Semaphore,
     /// Held during a request, unlike `state`.
     turn: Mutex<()>,

@@ -91,8 +91,8 @@ impl<'a, 'call> Writer<'a, 'call> {
 
     /// A hash that only the issuer can compute, so it confirms no guess at sealed or erased content.
     pub(super) fn keyed_hash(&self, text: &str) -> String {
-        let [_, hash] = self.call.client.key_forms(&self.issuer, text);
-        hash
+        // The last form is that of the issuer's first key, so it stays when that key is replaced.
+        self.call.client.key_forms(&self.issuer, text).pop().unwrap_or_default()
     }
 
     /// Returns the outcome of each event.

@@ -1,9 +1,9 @@
 //! Makes the transaction of a row, the same one each time.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, iter::once, sync::Arc};
 
 use cairn_base::exit::Failure;
-use cairn_client::{Protection, Repeatable, seal::free_form};
+use cairn_client::{Parsed, Protection, Repeatable, seal::free_form};
 use cairn_ledger::{
     class::RegisterRules,
     condition::Condition,
@@ -32,6 +32,8 @@ use crate::{
 /// Signs the assets of a file.
 pub(super) struct Issuer<'a> {
     pub(super) key: SigningKey,
+    /// The keys that signed for its address before, and may have imported rows.
+    formers: Vec<Arc<SigningKey>>,
     /// The metadata without terms.
     pub(super) metadata: String,
     pub(super) protection: Protection,
@@ -85,6 +87,7 @@ impl<'a> Issuer<'a> {
                 "an import signs each row several times, so it needs a key file and no signer file",
             ));
         }
+        cairn_client::check_former_keys(&key).map_err(failure)?;
         let metadata = json_text("--metadata", &arguments.metadata)?;
         let Arguments { to, amount, .. } = arguments;
         let outputs = to.iter().map(|to| to.share_or(amount, rules.decimals));
@@ -92,6 +95,7 @@ impl<'a> Issuer<'a> {
         let amount = amount.shares(rules.decimals)?;
         outputs.extend(to.is_empty().then(|| Share::to(key.public(), amount)));
         Ok(Self {
+            formers: cairn_keys::former_keys(&key),
             key,
             metadata,
             protection: Protection::default(),
@@ -126,26 +130,51 @@ impl<'a> Issuer<'a> {
         assets.iter().filter_map(draft).collect()
     }
 
+    /// Its key, and then the former ones.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &SigningKey> {
+        once(&self.key).chain(self.formers.iter().map(|key| &**key))
+    }
+
+    /// The one of its keys that has signed a transaction, or else the present one.
+    pub(super) fn key_of(&self, transaction: &Parsed) -> &SigningKey {
+        let has_signed =
+            |key: &&SigningKey| transaction.signing_keys().any(|it| it.1 == key.signer());
+        self.keys().find(has_signed).unwrap_or(&self.key)
+    }
+
     pub(super) fn sign(&self, draft: &Draft<'_>, terms: &RowTerms) -> Result<Repeatable, Failure> {
+        let mut write = self.sign_by(&self.key, draft, terms)?;
+        for former in &self.formers {
+            write.include(self.sign_by(former, draft, terms)?);
+        }
+        Ok(write)
+    }
+
+    fn sign_by(
+        &self,
+        key: &SigningKey,
+        draft: &Draft<'_>,
+        terms: &RowTerms,
+    ) -> Result<Repeatable, Failure> {
         let Draft { asset: Asset { row, data, .. }, shares, copy, .. } = draft;
         let failed = |why: String| Failure::general(format!("row {row}: {why}"));
-        let clear = terms.add_to(&self.metadata).and_then(|metadata| {
-            build::prepare_create(data, &metadata, shares, &[self.key.public()])
-        });
+        let clear = terms
+            .add_to(&self.metadata)
+            .and_then(|metadata| build::prepare_create(data, &metadata, shares, &[key.public()]));
         let clear = clear.map_err(|why| failed(why.to_string()))?;
-        let again = self.key_of_copy(*copy);
-        let signer = again.as_ref().unwrap_or(&self.key);
-        let key_of = |derived| Fingerprint::of(draft.asset).key(derived, &self.key);
+        let again = Self::key_of_copy(key, *copy);
+        let signer = again.as_ref().unwrap_or(key);
+        let key_of = |derived| Fingerprint::of(draft.asset).key(derived, key);
         let made = self.protection.repeatable_with_key(&clear, &[signer], *copy, &key_of);
         let mut write = made.map_err(|error| failed(failure(error).message))?;
         if let [own, derived] = write.keys[..] {
             let hashes =
-                Fingerprint::of_transaction(draft.asset).map(|it| it.key(derived.hash, &self.key));
+                Fingerprint::of_transaction(draft.asset).map(|it| it.key(derived.hash, key));
             let others = hashes.into_iter().filter(|hash| *hash != own.hash);
             write.keys.extend(others.map(|hash| IdempotencyKey { hash, ..own }));
         }
         // The earlier reading may be no valid transaction, and then no asset has it.
-        if let Some(Ok(earlier)) = draft.earlier.as_ref().map(|it| self.sign(it, terms)) {
+        if let Some(Ok(earlier)) = draft.earlier.as_ref().map(|it| self.sign_by(key, it, terms)) {
             for one in [&write.signed, &earlier.signed] {
                 write.ids.extend(claimed_id(one).filter(|_| earlier.ids.is_empty()));
             }
@@ -156,17 +185,22 @@ impl<'a> Issuer<'a> {
     }
 
     /// Without salt, only the signature tells equal rows apart.
-    fn key_of_copy(&self, copy: u64) -> Option<SigningKey> {
+    fn key_of_copy(key: &SigningKey, copy: u64) -> Option<SigningKey> {
         let entropy =
             Sha256::new().chain_update("cairn asset import").chain_update(copy.to_be_bytes());
-        (copy > 0).then(|| self.key.with_entropy(entropy.finalize().into()))
+        (copy > 0).then(|| key.with_entropy(entropy.finalize().into()))
     }
 
     /// The transaction of a row in clear, and without salt.
-    pub(super) fn unsalted(&self, draft: &Draft<'_>, terms: &RowTerms) -> Result<Vec<u8>, Failure> {
+    pub(super) fn unsalted(
+        &self,
+        key: &SigningKey,
+        draft: &Draft<'_>,
+        terms: &RowTerms,
+    ) -> Result<Vec<u8>, Failure> {
         let Draft { asset: Asset { row, data, .. }, shares, copy, .. } = draft;
-        let again = self.key_of_copy(*copy);
-        let key = again.as_ref().unwrap_or(&self.key);
+        let again = Self::key_of_copy(key, *copy);
+        let key = again.as_ref().unwrap_or(key);
         let made = terms.add_to(&self.metadata).and_then(|metadata| {
             let signed = build::create(data, &metadata, shares, key)?;
             if *copy == 0 || terms.plain.class.is_none() {

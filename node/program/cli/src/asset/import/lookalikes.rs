@@ -10,6 +10,7 @@ use std::{
 
 use cairn_base::exit::Failure;
 use cairn_client::{ErrorCode, Height, Query, Result as Answer, TransactionId, api::Asset};
+use cairn_ledger::ids::Hash;
 use cairn_tables::{Column, Imported, Lookalikes};
 
 use super::{
@@ -68,7 +69,7 @@ impl ErasedAssets {
         let key =
             metadata["$cairn"]["idempotency"]["key"].as_str().and_then(|key| key.parse().ok());
         let Fingerprint { values, shape } = match key {
-            Some(key) => Fingerprint::in_key(&key, &survey.issuer.key),
+            Some(key) => self.fingerprint_in(&key, asset, survey),
             // Once imports write keys, an asset without one is no row.
             None if self.last_import.is_some() => return,
             None => Fingerprint { values: 0, shape: u64::MAX },
@@ -86,6 +87,18 @@ impl ErasedAssets {
             owner: OnceCell::new(),
             has_row: false,
         });
+    }
+
+    /// Only the key that has imported an asset reads its fingerprint. Any other gives random numbers.
+    fn fingerprint_in(&self, key: &Hash, asset: &Asset, survey: &Survey<'_>) -> Fingerprint {
+        let issuer = &survey.issuer;
+        let mut readings = issuer.keys().map(|signer| Fingerprint::in_key(key, signer));
+        readings.find(|it| self.shapes.contains(&it.shape)).unwrap_or_else(|| {
+            let is_doubtful = asset.erased.is_some() && issuer.keys().count() > 1;
+            let client = survey.client.filter(|_| is_doubtful);
+            let creation = client.and_then(|it| it.library().transaction(&asset.id).ok());
+            Fingerprint::in_key(key, creation.map_or(&issuer.key, |it| issuer.key_of(&it)))
+        })
     }
 
     /// One that had the values of a row. It counts for each such row, because nothing shows which it was.

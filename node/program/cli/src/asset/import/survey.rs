@@ -159,9 +159,12 @@ impl Survey<'_> {
             // Without salt, the row has another id under each version.
             for version in 1..=class.rules.version {
                 let terms = class.terms(version);
-                write.ids.extend(claimed_id(&self.issuer.unsalted(draft, &terms)?));
-                let earlier = draft.earlier.as_ref().map(|it| self.issuer.unsalted(it, &terms));
-                write.ids.extend(earlier.and_then(|it| claimed_id(&it.ok()?)));
+                for key in self.issuer.keys() {
+                    write.ids.extend(claimed_id(&self.issuer.unsalted(key, draft, &terms)?));
+                    let earlier =
+                        draft.earlier.as_ref().map(|it| self.issuer.unsalted(key, it, &terms));
+                    write.ids.extend(earlier.and_then(|it| claimed_id(&it.ok()?)));
+                }
             }
         }
         Ok(write)
@@ -230,9 +233,9 @@ impl Survey<'_> {
                 }
                 found => found.map_err(failure)?,
             };
-            let own = self.issuer.unsalted(draft, self.terms)?;
+            let own = self.issuer.unsalted(&self.issuer.key, draft, self.terms)?;
             let sealed = Sealed::read(theirs.bytes());
-            let (equal, is_certain) = sealed.compare(&own, Some(&self.issuer.key));
+            let (equal, is_certain) = sealed.compare(&own, Some(self.issuer.key_of(&theirs)));
             if !is_certain {
                 note!(
                     "row {}: its sealed values cannot be compared with those of {id}",

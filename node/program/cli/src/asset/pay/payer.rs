@@ -112,8 +112,8 @@ impl Ledger for Payer<'_> {
         let forms = Vec::from_iter(keys.iter().flat_map(|key| self.forms_of(key)));
         let forms = Vec::from_iter(forms.iter().map(String::as_str));
         let reports = client.find_idempotency_keys(self.owners[0], &forms).map_err(failure)?;
-        let committed = reports.as_chunks().0.iter().map(|[plain, concealed]| {
-            let report = plain.as_ref().or(concealed.as_ref())?;
+        let committed = reports.chunks(forms.len() / keys.len()).map(|of_key| {
+            let report = of_key.iter().flatten().next()?;
             Some(Committed { id: report.id?, height: report.height, shard })
         });
         Ok(committed.collect())
@@ -135,7 +135,9 @@ impl Ledger for Payer<'_> {
             Err(error) if error.is_pruned() => return Ok(None),
             found => found.map_err(failure)?,
         };
-        let forms = self.forms_of(key).map(|text| IdempotencyKey::of_text(self.owners[0], &text));
+        let forms = self.forms_of(key);
+        let forms =
+            Vec::from_iter(forms.iter().map(|it| IdempotencyKey::of_text(self.owners[0], it)));
         if !transaction.idempotency_key().is_some_and(|used| forms.contains(used)) {
             return Err(unconfirmed(committed.id));
         }
@@ -357,7 +359,7 @@ impl<'a> Payer<'a> {
         first_error.map_or(Ok(()), |error| Err(failure(error)))
     }
 
-    fn forms_of(&self, key: &str) -> [String; 2] {
+    fn forms_of(&self, key: &str) -> Vec<String> {
         self.shards[0].key_forms(self.keys[0], key)
     }
 

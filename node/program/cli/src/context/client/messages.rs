@@ -171,6 +171,12 @@ fn remedy(code: &ErrorCode) -> &'static str {
         ErrorCode::NotCurrent => {
             "; cairn status says why, and --stale reads old data unless the node has lost its blocks"
         }
+        ErrorCode::KeyReplaced => {
+            "; sign with the successor's file, which cairn key replace has written. cairn key signer prints the present signer"
+        }
+        ErrorCode::KeyNotSuccessor => {
+            "; cairn key signer prints the present signer. Repeat cairn key replace if it has not finished"
+        }
         ErrorCode::ClassShard => "; with --shards and without --shard the command finds the shard",
         ErrorCode::LinkNotOpen | ErrorCode::LinkCap => "; cairn link show prints the link",
         ErrorCode::ClassIssuer => {

@@ -18,7 +18,7 @@ pub(crate) struct RequestSecrets(Mutex<HashMap<PublicKey, [u8; 32]>>);
 impl RequestSecrets {
     pub(super) fn of(&self, payer: &SigningKey) -> hmac::Key {
         let remembered = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(secret) = remembered().get(&payer.public()) {
+        if let Some(secret) = remembered().get(&payer.signer()) {
             return key_of_secret(secret);
         }
         let secret = secret_of(payer);
@@ -26,7 +26,7 @@ impl RequestSecrets {
         if secrets.len() >= REMEMBERED_MAX {
             secrets.clear();
         }
-        secrets.insert(payer.public(), secret);
+        secrets.insert(payer.signer(), secret);
         key_of_secret(&secret)
     }
 }

@@ -1,0 +1,118 @@
+//! Replaces a key, and checks the signatures that other keys have made for an address.
+
+use cairn_api_types::signers::{PresentSigner, Successor};
+use cairn_keys::has_all_former_keys;
+use cairn_ledger::{
+    protocol::Protocol,
+    refusal::Rule,
+    signers::Replacement,
+    transaction::{admit, build},
+};
+
+use crate::{
+    Client, Condition, Error, Fault, Parsed, PaymentError, PublicKey, Query, Result, Share,
+    SigningKey, TermsError, TransactionId, Wait,
+};
+
+impl Client {
+    /// Replaces `key` by `successor` for good, on all shards, and returns the id of the replacement. The address keeps
+    /// its shares, history, idempotency keys and rights, and its allowances end. Store the key of
+    /// [`crate::keys::successor_of`] first, and sign with it afterwards. Repeating the call adds nothing.
+    ///
+    /// # Errors
+    /// [`crate::ShardError::NotReplaced`] names the shards on which `key` still signs. A repetition waits for them again.
+    pub fn replace_key(&self, key: &SigningKey, successor: &SigningKey) -> Result<TransactionId> {
+        let first = self.first_shard();
+        first.require(Protocol::V7)?;
+        self.check_no_other_shards()?;
+        first.current_height()?;
+        let (address, replaced) = (key.public(), key.signer());
+        let successors = first.successors(&address)?.successors;
+        let mut later =
+            successors.iter().skip_while(|it| replaced != address && it.key != replaced);
+        if replaced != address && later.next().is_none() {
+            let why = format_args!("is {replaced}, which does not sign for {address}");
+            return Err(Error::refused(Rule::KeyNotSuccessor.at("key", why)));
+        }
+        let id = match later.next() {
+            Some(next) if next.key == successor.signer() => next.id,
+            // If another key has replaced it, the refusal names that one.
+            _ => first.send(&self.sign_replacement(key, successor)?, Wait::Committed)?.id,
+        };
+        self.await_replacements(&[key.signer()]).map(|()| id)
+    }
+
+    /// The statement of a replacement, the same one each time. Only the first shard takes it.
+    #[doc(hidden)]
+    pub fn sign_replacement(&self, key: &SigningKey, successor: &SigningKey) -> Result<Vec<u8>> {
+        let owners = [key.signer(), successor.signer()];
+        if owners[0] == owners[1] {
+            return Err(TermsError::OneParty(owners[0]).into());
+        }
+        let chain = self.first_shard().writable_chain()?;
+        let output = [Share { amount: 1, condition: Condition::all_of(&owners) }];
+        let metadata = Replacement::new(owners[0], owners[1]).terms(chain).add_to("null");
+        let draft = metadata.and_then(|it| build::prepare_create("null", &it, &output, &owners));
+        let mut statement = draft.map_err(PaymentError::Build)?;
+        statement.try_sign(&[&key.signing_for(owners[0]), &successor.signing_for(owners[1])])?;
+        Ok(statement.signed().ok_or(PaymentError::SignatureMissing)?)
+    }
+
+    /// The key that signs for an address on this ledger, by the word of one validator.
+    pub fn present_signer(&self, address: &PublicKey) -> Result<PublicKey> {
+        Ok(self.successors(address)?.signer)
+    }
+
+    /// The same with the replacements that have led to that key.
+    pub fn successors(&self, address: &PublicKey) -> Result<PresentSigner> {
+        self.read_object(&format!("/api/v2/accounts/{address}/signer"), Query::new())
+    }
+
+    /// Anybody can sign in the place of an address, so one validator could invent such a transaction. This fails unless
+    /// replacements, a second validator or a certified read show that its signers are rightful.
+    pub(crate) fn prove_signers(&self, transaction: &Parsed) -> Result<()> {
+        for (address, signer) in transaction.signing_keys() {
+            let is_proven = signer == address
+                || self.is_proven_successor(address, signer)?
+                || self.can_confirm() && self.has_rightful_signers(transaction);
+            if !is_proven {
+                return Err(Error::invalid(self.url(), Fault::UnprovenSuccessor(address, signer)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the validator shows replacements that lead from an address to a key, each signed by the key that it
+    /// replaces. It cannot after pruning or an erasure.
+    fn is_proven_successor(&self, address: PublicKey, signer: PublicKey) -> Result<bool> {
+        let mut replaced = address;
+        for Successor { key, id, .. } in self.successors(&address)?.successors {
+            let statement = match self.transaction(&id) {
+                Err(error) if error.needs_state() => return Ok(false),
+                read => read?,
+            };
+            let replacement = statement.terms().and_then(|terms| terms.replacement());
+            let is_signed = statement.mark().is_none()
+                && statement.signing_keys().any(|pair| pair == (replaced, replaced))
+                && admit(vec![statement]).iter().all(Result::is_ok);
+            if replacement != Some(Replacement::new(replaced, key)) || !is_signed {
+                return Ok(false);
+            }
+            if key == signer {
+                return Ok(true);
+            }
+            replaced = key;
+        }
+        Ok(false)
+    }
+}
+
+/// Fails for a successor that cannot tell whether a former key has made a write that only its secret finds.
+#[doc(hidden)]
+pub fn check_former_keys(key: &SigningKey) -> Result<()> {
+    if has_all_former_keys(key) {
+        Ok(())
+    } else {
+        Err(TermsError::FormerKeyMissing(key.public()).into())
+    }
+}
