@@ -38,6 +38,7 @@ spec:
     - name: hasGatewaySecret
       expression: >-
         variables.secret == variables.ledger + '-gateway-secret' ||
+        dyn(params).spec.?gateway.?laterSecretNames.orValue([]).exists(name, name == variables.secret) ||
         dyn(params).spec.?gateway.?secretName.orValue('') == variables.secret
     - name: hasResumeKeys
       expression: >-

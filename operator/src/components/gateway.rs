@@ -236,7 +236,7 @@ fn wanted_fingerprint<'a>(
         Some(served) if served != wanted && spec.abandon_fingerprint.as_deref() != Some(served) => {
             let message = format!(
                 "it has served with the fingerprint {served}, and with {wanted} every account would have another key and no \
-                 shares: bring the earlier secret back; or, to give up its accounts, set spec.gateway.abandonFingerprint to \"{served}\""
+                 shares: bring the earlier secret back, and name a new one in spec.gateway.laterSecretNames; or, to give up its accounts, set spec.gateway.abandonFingerprint to \"{served}\""
             );
             Err(ComponentState::not_ready(Reason::FingerprintChanged, message))
         }

@@ -55,6 +55,7 @@ pub fn irreplaceable(observed: &ObservedComponents<'_>) -> BTreeSet<String> {
     }
     if let Some(gateway) = &cluster.spec.gateway {
         names.insert(gateway.secret_name.clone().unwrap_or_else(|| ledger.gateway_secret()));
+        names.extend(gateway.later_secret_names.iter().cloned());
     }
     if resume_keys::are_kept(observed) {
         names.insert(ledger.resume_keys());

@@ -34,6 +34,11 @@ pub struct LedgerGatewaySpec {
     #[schemars(length(max = 16))]
     #[x_kube(validation = fingerprint())]
     pub fingerprint: Option<String>,
+    /// Your Secrets with a further gateway.secret each, the oldest first, to which the accounts can move; see
+    /// docs/guides/gateway.md. Remove none that has been in force. None by default.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 253)))]
+    pub later_secret_names: Vec<String>,
     /// Set it to status.gateway.fingerprint to serve with another secret. Every account then has another key,
     /// and none of its shares. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -862,7 +862,7 @@ spec:
     - name: unknownSettings
       expression: >-
         object.spec.?gateway.?config.orValue({}).filter(k, !(k in
-        ['accounts', 'admin', 'api', 'listen', 'log_names', 'reader_keys']))
+        ['accounts', 'admin', 'api', 'listen', 'log_names', 'reader_keys', 'successors']))
   validations:
     # An object restored from a backup has its old approval, while its generation begins at 1.
     - expression: >-
@@ -1086,6 +1086,7 @@ spec:
     - name: hasGatewaySecret
       expression: >-
         variables.secret == variables.ledger + '-gateway-secret' ||
+        dyn(params).spec.?gateway.?laterSecretNames.orValue([]).exists(name, name == variables.secret) ||
         dyn(params).spec.?gateway.?secretName.orValue('') == variables.secret
     - name: hasResumeKeys
       expression: >-

@@ -40,7 +40,8 @@ pub(super) fn read_text(path: &Path, bytes_max: u64) -> Result<String, String> {
 }
 
 /// Detects replaced files.
-pub(super) struct FileWatcher {
+#[derive(Debug)]
+pub struct FileWatcher {
     paths: Vec<PathBuf>,
     /// The version of each file at the last poll.
     versions: Vec<Option<FileVersion>>,
@@ -49,13 +50,13 @@ pub(super) struct FileWatcher {
 impl FileWatcher {
     /// Starts with the current versions. It must be created before the files are read, so that no
     /// change in between is missed.
-    pub(super) fn new(paths: Vec<PathBuf>) -> Self {
+    pub fn new(paths: Vec<PathBuf>) -> Self {
         let versions = paths.iter().map(|path| FileVersion::read(path)).collect();
         Self { paths, versions }
     }
 
     /// Starts a task that calls `reload` whenever a file changes. The task ends when `owner` is dropped.
-    pub(super) fn spawn<T, F>(mut self, owner: &Arc<T>, reload: F)
+    pub fn spawn<T, F>(mut self, owner: &Arc<T>, reload: F)
     where
         T: Send + Sync + 'static,
         F: Fn(&T) + Send + Sync + Clone + 'static,

@@ -109,7 +109,7 @@ pub use cairn_api_types::{
     ApprovalRequest, MemberEntry, NodeStatus, OpenElection, PeerConnection, Phase, RecoveryRequest,
     codes, status,
 };
-pub use files::rejected_files;
+pub use files::{FileWatcher, rejected_files};
 pub use recovery::Recovery;
 pub use server::{ServerLimits, Serving, serve};
 

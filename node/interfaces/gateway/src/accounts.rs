@@ -1,16 +1,28 @@
 //! The names of accounts, and their keys.
 
 pub(crate) mod cache;
+pub(crate) mod later;
 
-use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    fmt, iter,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::{PublicKey, ReaderKeys, SigningKey, keys::MasterSecret};
+use cairn_client::{
+    PublicKey, ReaderKeys, SigningKey,
+    keys::{MasterSecret, successor_of},
+};
 use cairn_keys::member::MemberKey;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use tokio::task::block_in_place;
 
-use self::cache::Cache;
+use self::{
+    cache::Cache,
+    later::{LaterKeys, Source},
+};
 
 const NAME_BYTES_MAX: usize = 128;
 
@@ -22,7 +34,9 @@ const KEY_LIKE_FROM: usize = 40;
 
 /// The keys of all names.
 pub struct Accounts {
+    /// The first secret, from which addresses follow.
     secret: MasterSecret,
+    later: RwLock<Arc<LaterKeys>>,
     existing: BTreeMap<String, ExistingKey>,
     readers: BTreeMap<String, ReaderKeys>,
     derived: Cache<String, Arc<SigningKey>>,
@@ -62,19 +76,20 @@ impl Accounts {
     /// Reads the files of the accounts that have existing keys.
     pub(crate) fn open(
         secret: MasterSecret,
+        later: LaterKeys,
         key_files: BTreeMap<String, PathBuf>,
         reader_files: BTreeMap<String, PathBuf>,
     ) -> Result<Self, Failure> {
         key_files.keys().chain(reader_files.keys()).try_for_each(|name| checked(name))?;
         let mut accounts = Self {
             secret,
+            later: RwLock::new(later.into()),
             existing: BTreeMap::new(),
             readers: BTreeMap::new(),
             derived: Cache::new(ACCOUNTS_REMEMBERED),
         };
         for (name, path) in key_files {
-            let file = MemberKey::read(&path)?;
-            accounts.existing.insert(name, ExistingKey { file, opened: Mutex::new(None) });
+            accounts.existing.insert(name, ExistingKey::read(&path)?);
         }
         for (name, path) in reader_files {
             accounts.readers.insert(name, ReaderKeys::load(path)?);
@@ -82,22 +97,43 @@ impl Accounts {
         Ok(accounts)
     }
 
-    /// The fingerprint of the secret.
+    /// The fingerprint of the first secret.
     pub fn fingerprint(&self) -> String {
         self.secret.fingerprint()
     }
 
-    /// The signing key of an account, and the text of the file with its reader key.
+    /// The signing key of an account by the last secret, and the text of the file with its reader keys.
     ///
     /// # Errors
     /// For an invalid name, or one that has a key file already.
     pub fn export(&self, name: &str) -> Result<(SigningKey, String), Failure> {
         checked(name)?;
-        if self.existing.contains_key(name) || self.readers.contains_key(name) {
+        let later = self.later();
+        let has_successor = self.sources(&later, name).any(|it| matches!(it, Source::Successor(_)));
+        if self.existing.contains_key(name) || self.readers.contains_key(name) || has_successor {
             let why = format!("the configuration names a file for {name}: use that file");
             return Err(Failure::general(why));
         }
-        Ok((self.secret.signing_key(name), self.secret.reader_text(name)))
+        let keys = later.secrets.iter().map(|secret| secret.signing_key(name));
+        let key =
+            keys.fold(self.secret.signing_key(name), |former, key| successor_of(&former, &key));
+        let readers = self.secrets(&later).map(|secret| secret.reader_text(name));
+        Ok((key, readers.collect()))
+    }
+
+    /// Those of all secrets, the oldest first.
+    pub(crate) fn fingerprints(&self) -> Vec<String> {
+        self.secrets(&self.later()).map(MasterSecret::fingerprint).collect()
+    }
+
+    pub(crate) fn later(&self) -> Arc<LaterKeys> {
+        Arc::clone(&self.later.read())
+    }
+
+    pub(crate) fn replace_later(&self, later: LaterKeys) -> Arc<LaterKeys> {
+        let later = Arc::new(later);
+        *self.later.write() = Arc::clone(&later);
+        later
     }
 
     pub(crate) fn secret(&self) -> &MasterSecret {
@@ -116,20 +152,29 @@ impl Accounts {
         self.existing.keys().map(String::as_str)
     }
 
-    /// Fails if the account has a signer that is down.
-    pub(crate) fn signing_key(&self, name: &str) -> Result<Arc<SigningKey>, Failure> {
-        let Some(key) = self.existing.get(name) else {
-            return Ok(self.derived_key(name));
-        };
-        let opened = key.opened.try_lock().and_then(|opened| (*opened).clone());
-        opened.map_or_else(|| block_in_place(|| key.open()), Ok)
+    /// The key of the account's address, which may be replaced. Fails if that is a signer that is down.
+    pub(crate) fn first_key(&self, name: &str) -> Result<Arc<SigningKey>, Failure> {
+        self.existing.get(name).map_or_else(|| Ok(self.derived_key(name)), ExistingKey::key)
     }
 
-    /// The derived key, and then those of the account's file.
+    /// The keys of all secrets, and then those of the account's file.
     pub(crate) fn reader_keys(&self, name: &str) -> ReaderKeys {
-        let mut keys = self.secret.reader_keys(name);
+        let mut keys = ReaderKeys::default();
+        self.secrets(&self.later()).for_each(|secret| keys.extend(secret.reader_keys(name)));
         keys.extend(self.readers.get(name).cloned().unwrap_or_default());
         keys
+    }
+
+    /// Those that no secret before this one reveals. The last is the one to publish.
+    pub(crate) fn current_reader_keys(&self, name: &str, secret: usize) -> ReaderKeys {
+        let later = self.later();
+        let mut keys = self.secrets(&later).nth(secret).unwrap_or(&self.secret).reader_keys(name);
+        keys.extend(self.readers.get(name).cloned().unwrap_or_default());
+        keys
+    }
+
+    fn secrets<'a>(&'a self, later: &'a LaterKeys) -> impl Iterator<Item = &'a MasterSecret> {
+        iter::once(&self.secret).chain(&later.secrets)
     }
 
     fn derived_key(&self, name: &str) -> Arc<SigningKey> {
@@ -142,6 +187,15 @@ impl Accounts {
 }
 
 impl ExistingKey {
+    fn read(path: &Path) -> Result<Self, Failure> {
+        Ok(Self { file: MemberKey::read(path)?, opened: Mutex::new(None) })
+    }
+
+    fn key(&self) -> Result<Arc<SigningKey>, Failure> {
+        let opened = self.opened.try_lock().and_then(|opened| (*opened).clone());
+        opened.map_or_else(|| block_in_place(|| self.open()), Ok)
+    }
+
     /// The other first requests wait, because a signer can be checked only a few times a minute.
     fn open(&self) -> Result<Arc<SigningKey>, Failure> {
         let mut opened = self.opened.lock();
@@ -171,9 +225,11 @@ mod tests {
     #[test]
     fn a_key_is_derived_once() {
         let secret = MasterSecret::generate();
-        let accounts = Accounts::open(secret.clone(), BTreeMap::new(), BTreeMap::new()).unwrap();
-        let key = accounts.signing_key("treasury").unwrap();
-        assert!(Arc::ptr_eq(&key, &accounts.signing_key("treasury").unwrap()));
+        let later = LaterKeys::open(Vec::new(), BTreeMap::new()).unwrap();
+        let accounts =
+            Accounts::open(secret.clone(), later, BTreeMap::new(), BTreeMap::new()).unwrap();
+        let key = accounts.first_key("treasury").unwrap();
+        assert!(Arc::ptr_eq(&key, &accounts.first_key("treasury").unwrap()));
         assert_eq!(accounts.public_key("treasury"), secret.signing_key("treasury").public());
     }
 

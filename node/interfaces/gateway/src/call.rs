@@ -25,12 +25,11 @@ use cairn_client::{
 use percent_encoding::percent_decode_str;
 
 use crate::{
-    LOG_TARGET,
     grants::{Grant, Mention, authorize},
     handlers::{Answer, lists},
     keys::{IN_HEADER, idempotency_key},
     ledger::Ledger,
-    rejection::{Rejection, SIGNER_FAILED},
+    rejection::Rejection,
     routes::{Handler, Route},
     schema::{Fields, Kind},
     service::Service,
@@ -59,6 +58,8 @@ pub(crate) struct Call<'a> {
     pub(crate) route: &'static Route,
     /// The grants that may permit it. `None` if the gateway permits everything.
     pub(crate) grants: Option<&'a [Grant]>,
+    /// All grants when the request began, of which an atomic list chooses one.
+    pub(crate) all_grants: Option<&'a [Grant]>,
     pub(crate) end: &'a RequestEnd,
     pub(crate) request_id: &'a str,
     /// When the request, or the list of an element, has begun.
@@ -67,6 +68,8 @@ pub(crate) struct Call<'a> {
     pub(crate) recoveries: &'a AtomicU64,
     /// Its index, if it is an element of a list.
     pub(crate) element: Option<usize>,
+    /// The transactions before its own in an atomic list.
+    pub(crate) steps_before: usize,
 }
 
 /// Checks a request and runs its handler.
@@ -82,6 +85,7 @@ pub(crate) async fn run(
     let body = if route.takes_events() { Value::Null } else { parse_body(route, request.body())? };
     let headers = &request.head.headers;
     let recoveries = AtomicU64::new(service.ledger.first().recoveries_noticed());
+    let grants = service.grants.as_ref().map(|grants| Arc::clone(&grants.read()));
     let mut call = Call {
         service,
         ledger: &service.ledger,
@@ -93,12 +97,14 @@ pub(crate) async fn run(
         mentions: Vec::new(),
         idempotency_key: None,
         route,
-        grants: service.grants.as_deref(),
+        grants: grants.as_deref(),
+        all_grants: grants.as_deref(),
         end,
         request_id,
         began: Stopwatch::start(),
         recoveries: &recoveries,
         element: None,
+        steps_before: 0,
     };
     call.parameters.check(route.parameters, &mut call.mentions).map_err(as_parameter)?;
     call.body.check(route.fields(), &mut call.mentions)?;
@@ -118,12 +124,15 @@ pub(crate) async fn run(
     result
 }
 
-/// The first answer of the ledger may show that the remembered names and decimals are void. The handler then runs again.
+/// The first answer of the ledger may show that the remembered names and decimals are void, or that an account has moved.
+/// The handler then runs again.
 async fn handle(call: &Call<'_>) -> Answer {
     let result = handle_once(call).await;
     let has_no_effect = !call.route.is_write()
         || !call.route.takes_events() && result.as_ref().is_err_and(|it| !it.is_unknown());
-    if has_no_effect && call.notices_recovery() { handle_once(call).await } else { result }
+    let is_stale = has_no_effect
+        && (call.notices_recovery() || call.notices_moves(result.as_ref().err()).await);
+    if is_stale { handle_once(call).await } else { result }
 }
 
 async fn handle_once(call: &Call<'_>) -> Answer {
@@ -238,15 +247,8 @@ impl Call<'_> {
         fields: &Fields<'_>,
         name: &str,
     ) -> Result<Arc<SigningKey>, Rejection> {
-        let account = fields.required(name)?;
-        self.service.accounts.signing_key(account).map_err(|error| {
-            let accounts = log::account(self, account);
-            // What a signer has printed is for the operator alone.
-            tracing::warn!(target: LOG_TARGET, accounts, %error, "a signer has failed");
-            let why =
-                "the signer has failed, and nothing was sent; the gateway's log has the reason";
-            Rejection::own(SIGNER_FAILED, why).in_field(&fields.path(name))
-        })
+        let key = self.signing_key(fields.required(name)?);
+        key.map_err(|rejection| rejection.in_field(&fields.path(name)))
     }
 
     /// The key of the account in the field `name`, or of the address in the field `address`.

@@ -10,6 +10,7 @@ use std::{
 };
 
 use cairn_api::{
+    FileWatcher,
     access::{Hosts, Rights},
     config::{ApiConfig, ApiSection},
 };
@@ -23,7 +24,8 @@ use cairn_client::keys::MasterSecret;
 use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
-    Accounts,
+    Accounts, LOG_TARGET,
+    accounts::later::LaterKeys,
     grants::{Grant, WrittenGrant},
     service::EVENTS_BYTES_MAX,
 };
@@ -61,6 +63,8 @@ pub struct Config {
     /// `None` without credentials: every request is permitted.
     pub(crate) grants: Option<Vec<Grant>>,
     pub(crate) logs_names: bool,
+    /// The file, and its version from before it was read.
+    pub(crate) watched: Option<(PathBuf, FileWatcher)>,
     /// Whether it may run without credentials.
     may_be_open: bool,
 }
@@ -85,12 +89,14 @@ pub struct Overrides {
 struct ConfigFile {
     secret_file: Option<PathBuf>,
     fingerprint: Option<String>,
+    later_secret_files: Vec<PathBuf>,
     listen: Option<SocketAddr>,
     admin: Option<SocketAddr>,
     /// The files that 0.4.0 wrote have `true`.
     keep_names: Option<bool>,
     log_names: bool,
     accounts: BTreeMap<String, PathBuf>,
+    successors: BTreeMap<String, Vec<PathBuf>>,
     reader_keys: BTreeMap<String, PathBuf>,
     api: ApiSection,
     grants: Vec<WrittenGrant>,
@@ -102,12 +108,19 @@ struct ApiKeyNames {
     api: BTreeMap<String, IgnoredAny>,
 }
 
+#[derive(Deserialize)]
+struct OnlyGrants {
+    #[serde(default)]
+    grants: Vec<WrittenGrant>,
+}
+
 impl Config {
     /// Reads the file, the secret and the key files.
     ///
     /// # Errors
     /// For an invalid setting, and for a secret with another fingerprint.
     pub fn load(file: Option<&Path>, overrides: Overrides) -> Result<Self, Failure> {
+        let watched = file.map(|file| (file.to_owned(), FileWatcher::new(vec![file.to_owned()])));
         let written = match file {
             Some(file) => {
                 parse(file).map_err(|why| invalid(format!("{}: {why}", file.display())))?
@@ -141,15 +154,16 @@ impl Config {
         let in_base = |files: BTreeMap<String, PathBuf>| {
             files.into_iter().map(|(name, path)| (name, base.join(path))).collect()
         };
+        let later = later_keys(base, &secret, &written.later_secret_files, written.successors)?;
         let accounts =
-            Accounts::open(secret, in_base(written.accounts), in_base(written.reader_keys))?;
+            Accounts::open(secret, later, in_base(written.accounts), in_base(written.reader_keys))?;
         let admin = overrides.admin.or(written.admin);
         let grants = has_credentials.then_some(grants);
         let may_be_open = overrides.may_be_open || !api.access.anonymous_is_local;
         // Unlike a node, a gateway signs, so no setting opens it to other machines.
         api.access.anonymous_is_local = !has_credentials;
         let logs_names = written.log_names;
-        Ok(Self { accounts, listen, admin, api, grants, logs_names, may_be_open })
+        Ok(Self { accounts, listen, admin, api, grants, logs_names, watched, may_be_open })
     }
 
     /// Refuses settings with which a stranger could pay. Only a start checks this, so that keys can be exported.
@@ -231,6 +245,59 @@ pub fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     sync_directory_of(path)
 }
 
+/// Reads the file again, for its later secrets and successors.
+pub(crate) fn later_keys_in(file: &Path, first: &MasterSecret) -> Result<LaterKeys, Failure> {
+    let written = parse(file).map_err(invalid)?;
+    let base = file.parent().unwrap_or(Path::new(""));
+    later_keys(base, first, &written.later_secret_files, written.successors)
+}
+
+/// Reads the file again, for its grants; `None` if it cannot be read. The valid grants of an invalid file count, so that a
+/// mistake neither locks out all callers nor keeps a revoked grant.
+pub(crate) fn valid_grants_in(file: &Path) -> Option<Vec<Grant>> {
+    const HEADER: &str = "[[grants]]";
+    let text = text::read(file).ok()?;
+    let read = |text: &str| -> Result<Vec<Grant>, String> {
+        parse_toml::<OnlyGrants>(text)?.grants.into_iter().map(WrittenGrant::checked).collect()
+    };
+    read(&text).ok().or_else(|| {
+        let mut tables = vec![String::new()];
+        for line in text.split_inclusive('\n') {
+            tables.extend(line.trim_start().starts_with('[').then(String::new));
+            tables.last_mut()?.push_str(line);
+        }
+        let mut grants = Vec::new();
+        for table in tables.iter().filter(|table| table.trim_start().starts_with(HEADER)) {
+            match read(table) {
+                Ok(valid) => grants.extend(valid),
+                Err(why) => tracing::warn!(target: LOG_TARGET, why, "an invalid grant is ignored"),
+            }
+        }
+        Some(grants)
+    })
+}
+
+fn later_keys(
+    base: &Path,
+    first: &MasterSecret,
+    secret_files: &[PathBuf],
+    mut successors: BTreeMap<String, Vec<PathBuf>>,
+) -> Result<LaterKeys, Failure> {
+    let mut secrets: Vec<MasterSecret> = Vec::new();
+    for file in secret_files {
+        let secret = read_secret(&base.join(file))?;
+        if secrets.iter().chain([first]).any(|other| other.fingerprint() == secret.fingerprint()) {
+            return Err(invalid(format!(
+                "later_secret_files: {} has one of the earlier secrets",
+                file.display()
+            )));
+        }
+        secrets.push(secret);
+    }
+    successors.values_mut().flatten().for_each(|path| *path = base.join(&*path));
+    LaterKeys::open(secrets, successors)
+}
+
 fn parse(file: &Path) -> Result<ConfigFile, String> {
     let text = text::read(file).map_err(|error| advise(error).to_string())?;
     let ApiKeyNames { api } = parse_toml(&text)?;
@@ -262,7 +329,7 @@ fn check_fingerprint(
             ExitCode::Key,
             format!(
                 "{file} has another secret than the fingerprint says, so every name would be another account, \
-                 without its shares: restore the secret"
+                 without its shares: restore the secret. A new secret belongs in later_secret_files"
             ),
         )),
         None => Err(invalid(format!(

@@ -1,7 +1,7 @@
 //! Keeps the names of accounts on the ledger, and finds the name of an address. It remembers which names are kept, so
 //! that a write between known names needs no request.
 //!
-//! A write blocks here only in its turn, so the directory takes none of the calls' threads.
+//! With one secret, a write blocks here only in its turn, so the directory takes none of the calls' threads.
 
 mod for_feed;
 
@@ -17,14 +17,14 @@ use std::{
 use cairn_base::clock::Stopwatch;
 use cairn_client::{
     Client, Error, ErrorCode, PaymentError, PublicKey, Sent, TransactionId,
-    directory::{self, KnownEntries, NameList, Slot},
+    directory::{self, KnownEntries, NameList, SecretInForce, Slot},
     keys::MasterSecret,
 };
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
 
 use crate::{
-    LOG_TARGET,
+    Accounts, LOG_TARGET,
     accounts::{ACCOUNTS_REMEMBERED, cache::Cache},
     call::Call,
     lookup::SharedLookup,
@@ -88,8 +88,9 @@ struct CheckedMemory {
 type ErasureMark = Option<TransactionId>;
 
 impl Directory {
-    pub(crate) fn new(secret: &MasterSecret) -> Self {
-        let entries = Arc::new(directory::Directory::new(secret));
+    pub(crate) fn new(accounts: &Accounts) -> Self {
+        let entries = Arc::new(directory::Directory::new(accounts.secret()));
+        entries.set_later_secrets(&accounts.later().secrets);
         let memory = CheckedMemory {
             memory: Memory::empty(),
             erasure_mark: None,
@@ -104,6 +105,20 @@ impl Directory {
             checking: tokio::sync::Mutex::new(()),
             declaring: tokio::sync::Mutex::new(()),
         }
+    }
+
+    pub(crate) fn set_later_secrets(&self, secrets: &[MasterSecret]) {
+        self.entries.set_later_secrets(secrets);
+    }
+
+    /// It asks the ledger only if the gateway has later secrets.
+    pub(crate) fn secret_in_force(&self, client: &Client) -> Result<SecretInForce, Rejection> {
+        Ok(self.entries.secret_in_force(client)?)
+    }
+
+    /// Puts a later secret in force. From then on, no replica keeps a name whose account an earlier secret controls.
+    pub(crate) fn change_secret(&self, call: &Call<'_>, secret: usize) -> Result<(), Rejection> {
+        call.replace(self.entries.moves_to(call.client, secret)?)
     }
 
     /// Commits those of these names which the ledger lacks. A write waits for that, so no shares go to a name that is lost,
@@ -220,12 +235,12 @@ impl Directory {
         }
         missing.sort_unstable_by_key(|(name, _)| *name);
         let mut outcome = self.commit(call, &memory, &missing).await;
-        // The members may have closed the class.
-        if matches!(outcome, Err(Error::Rejected(_))) {
+        // The members may have closed the class, or another secret may be in force.
+        if outcome.as_ref().is_err_and(|failure| failure.outage.is_none()) {
             *memory.class.lock() = None;
             outcome = self.commit(call, &memory, &missing).await;
         }
-        Ok(outcome?)
+        outcome
     }
 
     fn read_slots(&self, client: &Client, mut keys: Vec<PublicKey>) -> Result<Slots, NotKept> {
@@ -236,17 +251,28 @@ impl Directory {
         Ok(Arc::new(keys.into_iter().zip(slots).collect()))
     }
 
-    /// The entries of all waiting calls share a round of the client.
+    /// The entries of all waiting calls share a round of the client. An account first moves to the secret in force, and
+    /// the ledger refuses its entry if that secret is replaced meanwhile.
     async fn commit(
         &self,
         call: &Call<'_>,
         memory: &Memory,
         missing: &[(&str, Slot)],
-    ) -> cairn_client::Result<Vec<Sent>> {
+    ) -> Result<Vec<Sent>, NotKept> {
+        let threads = &call.service.threads;
+        let secret = match self.entries.only_secret() {
+            Some(secret) => secret,
+            None => threads.run(|| self.entries.secret_in_force(call.client)).await?,
+        };
+        if secret.number > 0 {
+            let names = Vec::from_iter(missing.iter().map(|(name, _)| *name));
+            let moved = threads.run(|| call.move_all(&names, secret.number)).await;
+            moved.map_err(|rejection| NotKept { rejection, outage: None })?;
+        }
         let Class(class) = self.class(call, memory).await?;
         let mut requests = Vec::new();
         for (name, slot) in missing {
-            let mut request = self.entries.entry(name, slot, class.as_deref());
+            let mut request = self.entries.entry(name, slot, class.as_deref(), &secret);
             request.end = Some(call.end.clone());
             requests.push(request);
         }

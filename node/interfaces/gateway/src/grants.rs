@@ -27,6 +27,8 @@ pub(crate) enum Action {
     Record,
     Authority,
     Names,
+    Keys,
+    Allow,
     External,
     /// No grant names it. Each that has an action which signs has it too.
     AnyWrite,
@@ -39,7 +41,7 @@ pub(crate) enum Role {
     Signer,
     /// The request reads, freezes or takes its shares.
     Holder,
-    /// The request freezes an asset, and so every account that has it.
+    /// The request concerns every account: it freezes an asset, or changes the secret.
     AllHolders,
     /// Its reader key opens sealed fields.
     Reader,
@@ -77,7 +79,7 @@ pub(crate) struct WrittenGrant {
 }
 
 impl Action {
-    const NAMED: [(&str, Self); 14] = [
+    const NAMED: [(&str, Self); 16] = [
         ("read", Self::Read),
         ("ledger", Self::Ledger),
         ("unseal", Self::Unseal),
@@ -91,6 +93,8 @@ impl Action {
         ("record", Self::Record),
         ("authority", Self::Authority),
         ("names", Self::Names),
+        ("keys", Self::Keys),
+        ("allow", Self::Allow),
         ("external", Self::External),
     ];
 
@@ -207,13 +211,7 @@ impl Call<'_> {
     /// The grants of its credential. `None` if the gateway permits everything.
     fn own_grants(&self) -> Option<impl Iterator<Item = &Grant>> {
         let credential = self.request.credential.as_ref();
-        Some(
-            self.service
-                .grants
-                .as_ref()?
-                .iter()
-                .filter(move |grant| Some(&grant.credential) == credential),
-        )
+        Some(self.all_grants?.iter().filter(move |grant| Some(&grant.credential) == credential))
     }
 
     /// Whether a grant of its credential has this account among its `accounts` or `recipients`.

@@ -1,6 +1,7 @@
 //! The handlers of the routes. `schema` has checked their fields, and `grants` every account in them.
 
 pub(crate) mod accounts;
+pub(crate) mod allowances;
 pub(crate) mod assets;
 pub(crate) mod authority;
 pub(crate) mod classes;
@@ -14,6 +15,7 @@ pub(crate) mod offers;
 mod opening;
 pub(crate) mod payments;
 pub(crate) mod records;
+pub(crate) mod secrets;
 pub(crate) mod transactions;
 
 use cairn_base::clock;

@@ -137,7 +137,7 @@ impl Call<'_> {
         for mention in self.mentions.iter().filter(|mention| mention.role == Role::Signer) {
             names.extend(mention.name.filter(|name| !names.contains(name)));
         }
-        names.into_iter().map(|name| self.service.accounts.signing_key(name).ok()).collect()
+        names.into_iter().map(|name| self.signing_key(name).ok()).collect()
     }
 
     /// A closing counts only if no shard has the write, and each has answered.

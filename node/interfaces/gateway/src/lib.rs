@@ -11,6 +11,9 @@
 //! | `writes` | commits those steps under their idempotency key (`keys`), after the new names (`directory`) |
 //! | `reply`, `rejection` | write the response; `shippers` chooses its status for events |
 //!
+//! The first secret gives each name its address, for ever. `signers` finds the key that signs for it now, and moves it to a
+//! later secret, which `reload` has read.
+//!
 //! An element of a list is a call of its own route, so every route that plans a write can be in a list.
 //!
 //! A call is a task. It borrows one of the `threads` for each stretch that can block, and waits for the ledger's decision
@@ -36,11 +39,13 @@ mod openapi;
 mod process;
 mod recipients;
 mod rejection;
+mod reload;
 mod reply;
 mod routes;
 mod schema;
 mod service;
 mod shippers;
+mod signers;
 mod threads;
 mod writes;
 

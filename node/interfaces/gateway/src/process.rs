@@ -27,6 +27,7 @@ use cairn_api::{
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_client::Client;
 use cairn_telemetry::metrics::{Format, Metrics};
+use parking_lot::RwLock;
 use tokio::{
     net::{TcpListener, TcpSocket},
     runtime::Runtime,
@@ -85,7 +86,7 @@ impl Gateway {
     /// For an invalid file, or a port that is in use.
     pub fn open(config: Config, client: Client) -> Result<Self, Failure> {
         config.check_access()?;
-        let Config { accounts, listen, admin, api, grants, logs_names, .. } = config;
+        let Config { accounts, listen, admin, api, grants, logs_names, watched, .. } = config;
         cairn_heap::share_between_threads();
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         // The threads beyond those of the calls read files, decompress bodies, and make the lookups of the directory.
@@ -102,7 +103,7 @@ impl Gateway {
             .map_err(invalid)?;
         let access = Access::open_with(api.access, tls.clone()).map_err(invalid)?;
         warn_of_unmatched(grants.as_deref().unwrap_or_default(), &access);
-        let guard = Guard::new(access, Arc::clone(&metrics));
+        let guard = Guard::new(Arc::clone(&access), Arc::clone(&metrics));
         let limits = ServerLimits {
             connections: descriptors::raise_limit(api.limits.connections),
             shutdown_timeout: STOP_TIMEOUT + LAST_RESPONSES,
@@ -119,9 +120,9 @@ impl Gateway {
         let (stop, stopped) = watch::channel(false);
         let service = Arc::new(Service {
             ledger: Ledger::new(client),
-            directory: Directory::new(accounts.secret()),
+            directory: Directory::new(&accounts),
             accounts,
-            grants,
+            grants: grants.map(|grants| RwLock::new(grants.into())),
             known_assets: KnownAssets::default(),
             known_keys: KnownKeys::default(),
             logs_names,
@@ -134,6 +135,9 @@ impl Gateway {
             request_timeout,
             stop: stopped,
         });
+        if let Some((file, watcher)) = watched {
+            watcher.spawn(&service, move |service| service.reload(&file, &access));
+        }
         drop(entered);
         Ok(Self { service, api, admin, stop, runtime })
     }
@@ -152,7 +156,7 @@ impl Gateway {
     /// When `signal` fails, or a thread cannot be started.
     pub fn serve(self, signal: &dyn Fn() -> io::Result<watch::Receiver<bool>>) -> io::Result<()> {
         let url = self.url();
-        let fingerprint = self.service.accounts.fingerprint();
+        let fingerprint = self.service.accounts.fingerprints().join(",");
         let Self { service, api: (listener, serving), admin, stop, runtime } = self;
         // A rate needs a sample from before the first write.
         for route in routes::all().filter(|it| it.is_write()) {

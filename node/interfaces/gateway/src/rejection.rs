@@ -309,6 +309,7 @@ fn of_terms(error: &TermsError) -> Rejection {
         TermsError::Unconfirmed(_) => {
             return Rejection::own(LEDGER_UNAVAILABLE, error);
         }
+        TermsError::SecretMissing => return Rejection::own(SIGNER_FAILED, error),
         TermsError::NotTakeable(_) | TermsError::NothingHeldAlone(..) => {
             return Rejection::own(INSUFFICIENT_FUNDS, error).in_field("amount");
         }

@@ -19,6 +19,7 @@ use cairn_api::{
 };
 use cairn_client::{ErrorCode, writes::RequestEnd};
 use cairn_telemetry::metrics::Metrics;
+use parking_lot::RwLock;
 use tokio::{sync::watch, time::sleep};
 
 use self::memory::Reservation;
@@ -58,7 +59,8 @@ pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) struct Service {
     pub(crate) ledger: Ledger,
     pub(crate) accounts: Accounts,
-    pub(crate) grants: Option<Vec<Grant>>,
+    /// `None` without credentials: every request is permitted.
+    pub(crate) grants: Option<RwLock<Arc<[Grant]>>>,
     pub(crate) known_assets: KnownAssets,
     pub(crate) known_keys: KnownKeys,
     /// Whether the log has the names of accounts in place of their addresses.

@@ -16,6 +16,7 @@ use crate::{
     handlers::Answer,
     rejection::Rejection,
     routes::{Answerer, Planner},
+    signers::has_wrong_signer,
     threads::block_on,
 };
 
@@ -82,10 +83,13 @@ impl Rivals {
 }
 
 fn is_overtaken(outcome: &Outcome) -> bool {
-    use ErrorCode::{IdempotencyKeyUsed, RefundStale, ReversalDone};
+    use ErrorCode::{DoubleSpend, IdempotencyKeyUsed, NumberTaken, RefundStale, ReversalDone};
     let code = outcome.as_ref().err().and_then(Error::code);
     rival_in(outcome).is_some()
-        || matches!(code, Some(IdempotencyKeyUsed | RefundStale | ReversalDone))
+        || matches!(
+            code,
+            Some(IdempotencyKeyUsed | RefundStale | ReversalDone | NumberTaken | DoubleSpend)
+        )
 }
 
 fn rival_in(outcome: &Outcome) -> Option<TransactionId> {
@@ -117,9 +121,28 @@ impl<'a> Call<'a> {
         block_on(self.service.directory.keep(self, names))
     }
 
-    /// Makes requests in their order: see [`cairn_client::Client::write_each`].
+    /// Makes requests in their order: see [`cairn_client::Client::write_each`]. Those that a move of their account has
+    /// overtaken are signed again.
     pub(crate) async fn submit_each(&self, requests: Vec<WriteRequest>) -> Vec<Outcome> {
-        self.ledger.submit_each(&self.service.threads, requests).await
+        let threads = &self.service.threads;
+        let can_move = !self.service.accounts.later().is_empty();
+        let copies = if can_move { requests.clone() } else { Vec::new() };
+        let mut outcomes = self.ledger.submit_each(threads, requests).await;
+        let is_overtaken = |outcome: &Outcome| outcome.as_ref().is_err_and(has_wrong_signer);
+        let Some(first) = outcomes.iter().position(is_overtaken).filter(|_| can_move) else {
+            return outcomes;
+        };
+        // A later request may have lacked what an overtaken one pays.
+        let has_failed = |at: &usize| {
+            outcomes[*at].as_ref().is_err_and(|it| !matches!(it, Error::OutcomeUnknown { .. }))
+        };
+        let places = Vec::from_iter((first..outcomes.len()).filter(has_failed));
+        let mut again = Vec::from_iter(places.iter().map(|at| copies[*at].clone()));
+        threads.run(|| self.renew_signers(&mut again)).await;
+        for (at, outcome) in places.into_iter().zip(self.ledger.submit_each(threads, again).await) {
+            outcomes[at] = outcome;
+        }
+        outcomes
     }
 
     async fn keep_own_names(&self) -> Result<(), Rejection> {

@@ -158,7 +158,8 @@ impl Client {
     }
 
     /// Fails for an allowance that nobody could use.
-    pub(crate) fn check_allowance(&self, allowance: &Allowance) -> Result<()> {
+    #[doc(hidden)]
+    pub fn check_allowance(&self, allowance: &Allowance) -> Result<()> {
         self.require(Protocol::V7)?;
         check_future(allowance.until, self.ledger_time_ms()?)?;
         self.check_asset(&allowance.asset)?;
@@ -185,7 +186,8 @@ impl Client {
     }
 
     /// The next use of an allowance, without its signature.
-    fn prepare_use(
+    #[doc(hidden)]
+    pub fn prepare_use(
         &self,
         given: &GivenAllowance,
         transfer: &Transfer,

@@ -7,13 +7,21 @@
 //! erasure of an entry has such a key too, and the name's next entry has the next generation. The *administrator*, another
 //! key from the secret, declares the class of the entries and erases them.
 //!
+//! A later secret is *in force* once its keeper has replaced the one before. It encrypts the new names. The addresses of
+//! keeper and administrator, the class and the keyed hashes stay those of the first secret.
+//!
 //! A name counts only for the key that follows from it, so nobody can show a wrong one. A validator can hide one.
 
 mod keys;
 mod known;
 mod listing;
+mod secrets;
 
-use std::{collections::HashMap, fmt, sync::Arc};
+use std::{
+    collections::HashMap,
+    fmt,
+    sync::{Arc, RwLock},
+};
 
 use cairn_api_types::lookup::{LOOKUP_MAX, Lookup, LookupKey};
 use cairn_ledger::{
@@ -27,6 +35,7 @@ use self::keys::DirectoryKeys;
 pub use self::{
     known::KnownEntries,
     listing::{ListPosition, ListedName, NameList},
+    secrets::SecretInForce,
 };
 use crate::{
     ClassDefinition, Client, Create, ErasureDefinition, ErrorCode, NamedRequest, PaymentError,
@@ -39,9 +48,12 @@ use crate::{
 /// A name that was erased so often is not kept again. Otherwise a lying validator could prolong a lookup for ever.
 const GENERATIONS_MAX: u32 = 256;
 
-/// The names of one secret. Each call takes the client of the first shard.
+/// The names of one gateway. Each call takes the client of the first shard.
 pub struct Directory {
-    keys: DirectoryKeys,
+    /// Those of the first secret.
+    keys: Arc<DirectoryKeys>,
+    /// Those of all secrets, the oldest first.
+    all_keys: RwLock<Vec<Arc<DirectoryKeys>>>,
 }
 
 /// Gives the key of the account with a name.
@@ -62,7 +74,8 @@ pub struct Slot {
 impl Directory {
     /// Derives its keys.
     pub fn new(secret: &MasterSecret) -> Self {
-        Self { keys: DirectoryKeys::of(secret) }
+        let keys = Arc::new(DirectoryKeys::of(secret));
+        Self { all_keys: RwLock::new(vec![Arc::clone(&keys)]), keys }
     }
 
     /// The slot of each account. It takes one request for 1,000 accounts, and another for each erased generation.
@@ -96,7 +109,7 @@ impl Directory {
             };
             let text = String::from_utf8_lossy(entry.bytes());
             let metadata = value_of("transaction", &text)?.get("metadata").map(text_of);
-            let name = metadata.and_then(|metadata| self.name_in(&metadata));
+            let name = metadata.map_or(Ok(None), |metadata| self.name_in(&metadata))?;
             names.extend(name.map(|name| (key_of(&name), name)));
         }
         Ok(names)
@@ -115,10 +128,11 @@ impl Directory {
                 ..ClassDefinition::new(&self.keys.class, self.keys.administrator.public())
             };
             let draft = client.prepare_class(&class, &[self.keys.administrator.public()]);
+            let administrator = self.administrator(client)?;
             RequestEnd::check(Some(end))?;
             // Another replica may be faster.
             if let Err(error) =
-                draft.and_then(|draft| client.sign_and_send(draft, &[&self.keys.administrator]))
+                draft.and_then(|draft| client.sign_and_send(draft, &[&administrator]))
                 && self.has_own_class(client)?.is_none()
             {
                 return Err(error);
@@ -128,12 +142,18 @@ impl Directory {
     }
 
     /// The request that keeps a name in its empty slot. No policy forbids a statement without a class.
-    pub fn entry(&self, name: &str, slot: &Slot, class: Option<&str>) -> WriteRequest {
+    pub fn entry(
+        &self,
+        name: &str,
+        slot: &Slot,
+        class: Option<&str>,
+        secret: &SecretInForce,
+    ) -> WriteRequest {
         let statement = Create::new(r#"{"keeps":"the name of an account"}"#)
-            .metadata(format!(r#"{{"encrypted":"{}"}}"#, self.keys.encrypt(name)))
+            .metadata(format!(r#"{{"encrypted":"{}"}}"#, secret.keys.encrypt(name)))
             .about(Subject::Key(self.keys.keeper.public()));
         let statement = class.into_iter().fold(statement, Create::class);
-        let step = Step::new(Change::Create(statement), Arc::clone(&self.keys.keeper));
+        let step = Step::new(Change::Create(statement), Arc::clone(&secret.keys.keeper));
         WriteRequest::new(vec![step], Some(NamedRequest::new(self.keys.slot_text(slot), "")))
     }
 
@@ -195,9 +215,9 @@ impl Directory {
         let output = [Share::to(administrator, 1)];
         let draft =
             build::prepare_create(&erasure[0].to_json(), &metadata, &output, &[administrator]);
+        let signer = self.administrator(client)?;
         RequestEnd::check(Some(end))?;
-        match client.sign_and_send(draft.map_err(PaymentError::Build)?, &[&self.keys.administrator])
-        {
+        match client.sign_and_send(draft.map_err(PaymentError::Build)?, &[&signer]) {
             Err(error) if error.code() == Some(&ErrorCode::ErasureGround) => {
                 let why = format!(
                     "it has no class, so only an election of the members can erase it. Later names get a class once the policy has {administrator} among its `class_makers`"
@@ -239,8 +259,20 @@ impl Directory {
         payers.map(|payer| IdempotencyKey::of_text(payer, &text))
     }
 
-    fn name_in(&self, metadata: &str) -> Option<String> {
-        self.keys.decrypt(value_of("metadata", metadata).ok()?.get("encrypted")?.as_str()?)
+    /// Fails for an entry that the keeper has signed and no secret opens, because a list would silently lack it.
+    fn name_in(&self, metadata: &str) -> Result<Option<String>> {
+        let Ok(metadata) = value_of("metadata", metadata) else { return Ok(None) };
+        let Some(text) = metadata.get("encrypted").and_then(|it| it.as_str()) else {
+            return Ok(None);
+        };
+        if let Some(name) = self.all_keys().iter().find_map(|keys| keys.decrypt(text)) {
+            return Ok(Some(name));
+        }
+        let payer = || metadata.get("$cairn")?.get("idempotency")?.get("payer")?.as_str();
+        if payer() == Some(self.keys.keeper.public().to_string().as_str()) {
+            return Err(TermsError::SecretMissing.into());
+        }
+        Ok(None)
     }
 
     /// `None` if the class is not declared, and `false` if a stranger has taken its name or the members have closed it.

@@ -22,6 +22,10 @@ pub(super) fn gateway_toml(gateway: &LedgerGatewaySpec, fingerprint: &str) -> St
         "grants": grants(gateway),
         "api": { "keys": { "file": format!("{FOLDER}-keys/api-keys.toml") } },
     });
+    if !gateway.later_secret_names.is_empty() {
+        let file = |number| format!("{}-{number}/gateway.secret", secret_folder());
+        fixed["later_secret_files"] = (1..=gateway.later_secret_names.len()).map(file).collect();
+    }
     if gateway.tls_secret_name.is_some() {
         fixed["api"]["tls"] = json!({
             "certificates": format!("{FOLDER}-tls/tls.crt"),

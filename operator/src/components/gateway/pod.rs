@@ -169,7 +169,9 @@ fn volumes(gateway: &Gateway<'_>) -> Vec<(VolumeMount, Volume)> {
     let ca = spec.ledger.ca_secret.as_ref();
     let ca = ca.map(|ca| secret_volume("ca", &ca.name, only_key(&ca.key, "ca.crt")));
     let secrets = [secret_volume("secret", &secret, None), keys].into_iter().chain(tls).chain(ca);
-    let mounted = secrets.map(|volume| {
+    let later = spec.later_secret_names.iter().zip(1..);
+    let later = later.map(|(name, number)| secret_volume(&format!("secret-{number}"), name, None));
+    let mounted = secrets.chain(later).map(|volume| {
         (read_only_mount(&volume.name, &format!("{FOLDER}-{}", volume.name)), volume)
     });
     let config = config_map_volume("config", &name.gateway_server(), None);

@@ -123,6 +123,17 @@ fn log_shippers_skip_the_pods_and_the_selector_stays() {
 }
 
 #[test]
+fn a_later_secret_is_mounted_where_the_configuration_names_it() {
+    let mut world = World::new(&json!({ "gateway": { "laterSecretNames": ["second"] } }));
+    world.pass();
+    let text = world.object("ConfigMap")["data"]["gateway.toml"].as_str().unwrap();
+    assert!(text.contains("/etc/cairn-gateway-secret-1/gateway.secret"), "{text}");
+    let pod = world.object("Deployment")["spec"]["template"]["spec"].to_string();
+    assert!(pod.contains(r#""mountPath":"/etc/cairn-gateway-secret-1""#), "{pod}");
+    assert!(pod.contains(r#""secretName":"second""#), "{pod}");
+}
+
+#[test]
 fn a_secret_that_was_made_anew_is_refused_even_after_the_gateway_was_removed() {
     let mut world = World::serving();
     world.cluster["status"]["secrets"]["gatewayFingerprint"] = SECOND.into();

@@ -30,7 +30,10 @@ const LEAVE_SHARES: &str = "leave_shares";
 pub(crate) fn account(call: &Call<'_>) -> Answer {
     let (name, key) = (call.parameters.required("name")?, call.account()?);
     let is_kept = call.service.directory.is_kept(call, key)?;
-    if !is_kept && !call.client.knows_key(&key)? {
+    // After a change of secret, the first one may still control such an account.
+    let has_changed =
+        || call.service.directory.secret_in_force(call.client).map(|it| it.number > 0);
+    if !is_kept && (has_changed()? || !call.client.knows_key(&key)?) {
         let why = format!(
             "there is no such account: POST /v1/accounts with {{\"names\": [\"{name}\"]}} opens it, and answers its address"
         );
@@ -48,6 +51,7 @@ pub(crate) fn list(call: &Call<'_>) -> Answer {
 pub(crate) fn enter(call: &Call<'_>) -> Answer {
     let names = call.body.texts("names");
     let sent = call.service.directory.enter(call, &names)?;
+    call.move_all(&names, call.service.directory.secret_in_force(call.client)?.number)?;
     let items = names.iter().map(|name| described(name, &call.service.accounts.public_key(name)));
     Ok(Reply { sent, ..Reply::page(items.collect(), None) })
 }
@@ -179,7 +183,7 @@ fn described(name: &str, key: &PublicKey) -> Object {
     Object::default().text("name", &name).text("address", &address_of(key)).text("public_key", key)
 }
 
-fn limit(call: &Call<'_>) -> Result<Option<usize>, Rejection> {
+pub(super) fn limit(call: &Call<'_>) -> Result<Option<usize>, Rejection> {
     match call.parameters.parsed("limit") {
         Some(0) => Err(Rejection::at("limit", ErrorCode::ParamInvalid, "must be at least 1")),
         limit => Ok(limit),

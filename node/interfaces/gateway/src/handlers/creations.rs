@@ -85,12 +85,14 @@ pub(crate) fn revoked(call: &Call<'_>, outcome: Outcome) -> Answer {
 }
 
 pub(crate) fn publish_reader_key(call: &Call<'_>) -> Answer {
-    let keys = call.service.accounts.reader_keys(call.parameters.required("name")?);
-    let newest = *keys.public().last().expect("every account has a derived key");
+    let (accounts, name) = (&call.service.accounts, call.parameters.required("name")?);
+    let secret = call.service.directory.secret_in_force(call.client)?.number;
+    let current = accounts.current_reader_keys(name, secret);
+    let newest = *current.public().last().expect("every account has a derived key");
     let reader = call.signer(&call.parameters, "name")?;
     call.keep_names(&Vec::from_iter(call.names()))?;
     let published = call.client.publish_first_reader_key(&reader, newest, call.end)?;
-    if !keys.has(&published.key) {
+    if !accounts.reader_keys(name).has(&published.key) {
         let why = "the account has published a reader key whose secret the gateway lacks: name its file in `reader_keys`";
         return Err(Rejection::own(NOT_POSSIBLE, why));
     }

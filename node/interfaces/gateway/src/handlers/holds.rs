@@ -64,10 +64,7 @@ fn permitted_signer(call: &Call<'_>, key: PublicKey) -> Result<Option<Arc<Signin
         return Ok(None);
     };
     let signer = Mention { field: "id".to_owned(), role: Role::Signer, name: Some(&name) };
-    Ok(call
-        .authorize_also(&[signer])
-        .ok()
-        .and_then(|()| call.service.accounts.signing_key(&name).ok()))
+    Ok(call.authorize_also(&[signer]).ok().and_then(|()| call.signing_key(&name).ok()))
 }
 
 /// The hold in the path, and its shard.

@@ -184,7 +184,8 @@ impl<'a> AtomicList<'a> {
         let mut refunded = HashSet::new();
         for (element, first) in self.elements.iter().zip(self.first_of_payments()) {
             let located = |rejection| element.located(rejection);
-            let steps = element.plan().map_err(located)?;
+            let call = Call { steps_before: plan.steps.len(), ..element.call.clone() };
+            let steps = (element.member.plan)(&call).map_err(located)?;
             if steps.is_empty() {
                 let why = "an earlier request has made this write, so it cannot be a part of an atomic list";
                 return Err(located(Rejection::own(NOT_POSSIBLE, why)));
@@ -313,7 +314,7 @@ fn add_recipient(step: &mut Step, call: &Call<'_>) -> Result<(), Rejection> {
 }
 
 /// The owners and the asset, if the error says that they have too little of it.
-fn lack_in(error: &Error) -> Option<(&[PublicKey], &TransactionId)> {
+pub(crate) fn lack_in(error: &Error) -> Option<(&[PublicKey], &TransactionId)> {
     let Error::Payment(error) = error else { return None };
     match &**error {
         PaymentError::Insufficient { keys, asset, .. }

@@ -10,7 +10,10 @@ use ring::{
 };
 
 use super::Slot;
-use crate::{SigningKey, keys::MasterSecret};
+use crate::{
+    SigningKey,
+    keys::{MasterSecret, successor_of},
+};
 
 /// Zeros pad every name to this length, which is more than the longest has. With nonce and tag it makes 160 bytes.
 const PADDED_BYTES: usize = 132;
@@ -23,7 +26,7 @@ const HASHING: u32 = 3;
 
 pub(super) struct DirectoryKeys {
     pub(super) keeper: Arc<SigningKey>,
-    pub(super) administrator: SigningKey,
+    pub(super) administrator: Arc<SigningKey>,
     /// The name of the class of the entries.
     pub(super) class: String,
     encryption: LessSafeKey,
@@ -36,11 +39,19 @@ impl DirectoryKeys {
         let hashing = hmac::Key::new(hmac::HMAC_SHA256, &secret.directory_bytes(HASHING));
         Self {
             keeper: secret.directory_key(KEEPER).into(),
-            administrator: secret.directory_key(ADMINISTRATOR),
+            administrator: secret.directory_key(ADMINISTRATOR).into(),
             class: format!("names-{}", &hash(&hashing, b"class")[..16]),
             encryption: LessSafeKey::new(encryption.expect("the key has 32 bytes")),
             hashing,
         }
+    }
+
+    /// The keys of a later secret, whose keeper and administrator sign for these.
+    pub(super) fn successor(&self, secret: &MasterSecret) -> Self {
+        let own = Self::of(secret);
+        let keeper = successor_of(&self.keeper, &own.keeper).into();
+        let administrator = own.administrator.signing_for(self.administrator.public()).into();
+        Self { keeper, administrator, ..own }
     }
 
     /// The text of a slot's idempotency keys.

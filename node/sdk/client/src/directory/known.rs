@@ -61,14 +61,14 @@ impl Directory {
         Ok((!known.are_too_many).then(|| Arc::clone(&known.entries)))
     }
 
-    pub(super) fn entry_in(&self, output: &Output) -> Entry {
+    pub(super) fn entry_in(&self, output: &Output) -> Result<Entry> {
         // A statement is never listed without its metadata, unless it is erased.
-        let name = output.metadata.as_ref().and_then(|metadata| self.name_in(metadata.get()));
-        Entry {
+        let name = output.metadata.as_ref().map_or(Ok(None), |it| self.name_in(it.get()))?;
+        Ok(Entry {
             id: output.output.transaction_id,
             height: output.created.height,
             name: name.map(String::into_boxed_str),
-        }
+        })
     }
 
     /// The entries after the known ones, up to a height. `None` if there is no room for them.
@@ -85,7 +85,9 @@ impl Directory {
         for _ in 0..PAGES_MAX {
             let outputs = pages.next().transpose()?.map(|page| page.items);
             let count = outputs.as_ref().map_or(0, |outputs| outputs.partition_point(is_new));
-            new.extend(outputs.iter().flatten().take(count).map(|output| self.entry_in(output)));
+            for output in outputs.iter().flatten().take(count) {
+                new.push(self.entry_in(output)?);
+            }
             if known.entries.len() + new.len() > ENTRIES_MAX {
                 break;
             }

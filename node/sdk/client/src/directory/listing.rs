@@ -106,7 +106,8 @@ impl Directory {
         let mut pages = client.outputs(query).at_least(wanted.height);
         while let Some(page) = pages.next().transpose()? {
             let outputs = page.items.iter().filter(|it| heights.contains(&it.created.height));
-            let entries = Vec::from_iter(outputs.map(|output| self.entry_in(output)));
+            let entries =
+                outputs.map(|output| self.entry_in(output)).collect::<Result<Vec<_>>>()?;
             let mut names = Vec::new();
             self.add_names(client, &entries, &wanted, &mut names)?;
             visit(names)?;
@@ -133,7 +134,8 @@ impl Directory {
         let mut names = Vec::new();
         for page in client.outputs(query).at_least(current).take(PAGES_MAX) {
             let page = page?;
-            let entries = Vec::from_iter(page.items.iter().map(|output| self.entry_in(output)));
+            let entries =
+                page.items.iter().map(|it| self.entry_in(it)).collect::<Result<Vec<_>>>()?;
             if let Some(entries) = following(&entries, position.after) {
                 self.add_names(client, entries, wanted, &mut names)?;
                 // Names of earlier pages are fewer than the limit, so the last one that stays is of this page.

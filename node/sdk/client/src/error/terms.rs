@@ -33,6 +33,11 @@ pub enum TermsError {
         "the reason has the text `[recall of `, which marks the freezes of a recall in protocol 6: use other words"
     )]
     ReasonOfRecall,
+    /// A [directory](crate::directory) was used with a secret that this one lacks.
+    #[error(
+        "the names of accounts have moved to a secret that this gateway lacks: give it all `later_secret_files`, in their order. If you have no such secret, a stranger has used an earlier one"
+    )]
+    SecretMissing,
     /// The class of this name has no authority.
     #[error("the class `{0}` has no authority")]
     NoAuthority(String),

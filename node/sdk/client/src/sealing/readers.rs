@@ -98,6 +98,35 @@ impl Client {
         }
     }
 
+    /// For each address, whether it has ever published a key.
+    #[doc(hidden)]
+    pub fn are_readers(&self, addresses: &[PublicKey]) -> Result<Vec<bool>> {
+        let chain = self.first_shard().chain_for_terms()?;
+        let first = |&reader| Publication { chain, reader, number: 1 }.idempotency_key();
+        let reports = self.first_shard().find_keys(&Vec::from_iter(addresses.iter().map(first)))?;
+        Ok(reports.iter().map(Option::is_some).collect())
+    }
+
+    /// Publishes the last of these keys, if the reader's newest key is none of them.
+    #[doc(hidden)]
+    pub fn renew_reader_key(
+        &self,
+        reader: &SigningKey,
+        keys: &ReaderKeys,
+        end: &RequestEnd,
+    ) -> Result<()> {
+        let outdated = || -> Result<_> {
+            let (entries, next) = self.first_shard().entries(reader.public())?;
+            Ok(matches!(entries.last(), Some(Entry::Key(it)) if !keys.has(&it.key)).then_some(next))
+        };
+        let (Some(next), Some(key)) = (outdated()?, keys.public().pop()) else { return Ok(()) };
+        match self.publish_at(&next, key, reader, Some(end)) {
+            // Another caller may be faster.
+            Err(error) if outdated()?.is_some() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     fn publish_at(
         &self,
         place: &Publication,

@@ -83,9 +83,9 @@ impl Repayment {
 }
 
 impl Step {
-    /// Whether it has chosen a key or a number that another refund can take first.
+    /// Whether it has chosen a key, a number or outputs that another write can take first.
     pub fn can_be_overtaken(&self) -> bool {
-        self.has_own_key() || self.is_refund_by_term()
+        self.has_own_key() || self.is_refund_by_term() || matches!(self.change, Change::Prepared(_))
     }
 
     /// Whether it is a transfer with the term `repays`.

@@ -16,6 +16,7 @@ use super::{
 use crate::{
     call::Call,
     rejection::{NOT_POSSIBLE, Rejection},
+    threads::block_on,
 };
 
 /// The refusals that the content of one asset causes. `ElectionChange` is for data in the form of a protocol's upgrade.
@@ -221,7 +222,7 @@ impl<'a, 'call> Writer<'a, 'call> {
             self.call.keep_names(&Vec::from_iter(self.call.names()))?;
             self.call.request.add_debt(places.len());
             let requests = places.iter().map(|at| self.request(&creations[*at]));
-            let results = self.call.ledger.write_each(requests.collect());
+            let results = block_on(self.call.submit_each(requests.collect()));
             let own = Vec::from_iter(results.into_iter().map(outcome_of));
             own.iter().flatten().for_each(|outcome| self.count(outcome, written));
             for (at, outcome) in places.into_iter().zip(own) {

@@ -1,0 +1,41 @@
+//! Changes of the keys that sign for accounts.
+
+use super::*;
+use crate::handlers::secrets;
+
+#[rustfmt::skip]
+pub(super) static ROUTES: &[Route] = &[
+    Route { label: "gateway/changeSecret", path: "/v1/secret-changes", summary: "Put a later secret in force, and move a page of accounts to it",
+        action: Action::Keys, parameters: &[ACCOUNTS_OF_PAGE, CURSOR], body: Some(&SECRET_CHANGE), answer: Object(&MOVED_ACCOUNTS),
+        handler: Direct(secrets::change), ..POST },
+    Route { label: "gateway/moveToSigner", path: "/v1/accounts/{name}/signer", summary: "Replace the key of an account by one of its `successors`",
+        action: Action::Keys, parameters: &[SIGNING_ACCOUNT], body: Some(&SIGNER_CHANGE), answer: Object(&ACCOUNT_SIGNER),
+        handler: Direct(secrets::move_to_signer), ..POST },
+];
+
+const ACCOUNTS_OF_PAGE: Field =
+    optional("limit", Integer(1000), "The most accounts of the page; by default 1,000");
+
+#[rustfmt::skip]
+const SECRET_CHANGE: Schema = Schema { name: "SecretChange", fields: &[
+    required("fingerprint", Text, "That of a secret in `later_secret_files`, which every replica must have"),
+]};
+
+#[rustfmt::skip]
+const MOVED_ACCOUNTS: Schema = Schema { name: "MovedAccounts", fields: &[
+    required("complete", Boolean, "False until the last page: repeat the request with `next` as its `cursor`"),
+    required("accounts", NUMBER,  "The accounts of this page for which no earlier secret signs"),
+    optional("lost",     TEXTS,   "Its other accounts: a key that the gateway lacks has replaced theirs"),
+    required("warning",  Text,    "What earlier secrets still control"),
+    NEXT,
+]};
+
+#[rustfmt::skip]
+const SIGNER_CHANGE: Schema = Schema { name: "SignerChange", fields: &[
+    required("public_key", Text, "That of a file in the account's `successors`, which every replica must have"),
+]};
+
+#[rustfmt::skip]
+const ACCOUNT_SIGNER: Schema = Schema { name: "AccountSigner", fields: &[
+    required("signer", Text, "The public key that signs for the account on every shard"),
+]};
