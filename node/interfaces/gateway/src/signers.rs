@@ -107,7 +107,7 @@ impl Call<'_> {
         // Another replica may have been faster. The outcome says nothing about that of the call's own write.
         if !statements.is_empty() && !have_signers(self.client, &successors)? {
             let cause = match sent {
-                Ok(reports) => reports.into_iter().find_map(|it| it.reason).map(|it| it.detail),
+                Ok(reports) => reports.into_iter().find_map(|it| it.reason).map(|it| it.message),
                 Err(error) => Some(error.to_string()),
             };
             let cause = cause.unwrap_or_else(|| "it is not committed yet".to_owned());

@@ -36,6 +36,10 @@ pub(crate) fn allowance(call: &Call<'_>) -> Plan {
     if let Some(fields) = body.object("price") {
         let (asset, scale) = call.asset(&fields)?;
         let local = call.client.shards().map_or(Ok(asset), |all| all.id_on(home, &asset))?;
+        if local != asset && home.voucher(&local)?.is_none() {
+            let why = "has never been on the shard of `asset`: move a share there with `cairn asset move`";
+            return Err(fields.rejection("asset", ErrorCode::FieldValue, why));
+        }
         price = Some(Price::new(local, amount(&fields, scale)?));
     }
     let until = body.parsed::<jiff::Timestamp>("until").ok_or_else(|| body.missing("until"))?;

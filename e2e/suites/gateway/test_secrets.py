@@ -1,0 +1,221 @@
+"""A gateway changes its secret, moves an account to a signer, and reloads its grants while it serves."""
+
+import json
+import secrets
+import signal
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+from waiting import until
+
+from gateways import BASE_PORT, Caller, Json, Ledger, Replica, configure, metric, request, run
+from sharded import ShardedLedger, ShardedReplica
+
+PORT = BASE_PORT + 170
+
+
+def payment(asset: str, payer: str, to: str, amount: str = "1") -> Json:
+    return {"asset": asset, "from": payer, "to": to, "amount": amount}
+
+
+def rewrite(config: Path, text: str, *replicas: Replica) -> None:
+    """Returns when the replicas have read the new text."""
+    for replica in replicas:
+        replica.log_offset = replica.log.stat().st_size
+    config.with_suffix(".new").write_text(text)
+    config.with_suffix(".new").rename(config)
+    for replica in replicas:
+        replica.wait_for("the configuration was read again")
+
+
+def add_secret(config: Path, *replicas: Replica) -> Json:
+    """Returns the request that puts it in force."""
+    files = sorted(it.name for it in config.parent.glob("later-*"))
+    file = config.with_name(f"later-{len(files)}")
+    file.write_text(secrets.token_hex(32))
+    rest = [line for line in config.read_text().splitlines() if not line.startswith("later_secret_files")]
+    rewrite(config, "\n".join([f"later_secret_files = {[*files, file.name]}", *rest, ""]), *replicas)
+    return json.loads(run("key", "show", file, "-o", "json").stdout)
+
+
+def is_replaced(port: int, account: Json) -> bool:
+    return bool(request(port, "GET", f"/api/v2/accounts/{account['public_key']}/signer").json["successors"])
+
+
+class Secrets(unittest.TestCase):
+    ledger: Ledger
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.ledger = Ledger(cls.enterClassContext(ExitStack()), PORT, 1)
+
+    def setUp(self) -> None:
+        self.stack = self.enterContext(ExitStack())
+        self.config = configure(self.stack)
+        self.first_config = self.config.with_name("first.toml")
+        self.first_config.write_text(self.config.read_text())
+        self.replicas = [self.serve(self.config, number) for number in range(2)]
+        self.api, self.other = (Caller(replica.port) for replica in self.replicas)
+        self.asset = self.api.create("bank", "100000")
+
+    def serve(self, config: Path, number: int) -> Replica:
+        return Replica(self.stack, config, PORT + 10 + 2 * number, self.ledger.urls)
+
+    def export(self, name: str) -> Path:
+        """The key by the first secret."""
+        file = self.config.with_name(f"{name}.key")
+        run("gateway", "export", name, f"--out={file}", f"--config={self.first_config}")
+        return file
+
+    def test_two_changes_keep_addresses_names_seals_and_used_keys(self) -> None:
+        api, other = self.api, self.other
+        ann = api.open("ann")
+        api.post("accounts/ann/reader-key", {})
+        seal = [{"field": "metadata.order", "readers": ["ann"]}]
+        sealed = payment(self.asset, "bank", "ann") | {"seal": seal}
+        events = "events?issuer=log&id_fields=seq"
+        answers = {}
+        for turn in range(3):
+            if turn:
+                change = add_secret(self.config, *self.replicas)
+                self.assertTrue(api.post("secret-changes", change)["complete"])
+                self.assertIn("still control", other.post("secret-changes", change)["warning"])
+            writes = {
+                f"plain {turn}": payment(self.asset, "bank", f"users:{turn}"),
+                f"sealed {turn}": sealed | {"metadata": {"order": f"sealed {turn}"}},
+            }
+            answers |= {key: (body, api.post("transfers", body, key)) for key, body in writes.items()}
+            for key, (body, answer) in answers.items():
+                self.assertEqual(other.post("transfers", body, key), answer)
+            for seq in range(turn + 1):
+                other.post(events, {"seq": seq})
+            self.assertEqual(len(api.get("accounts/log/balances")["items"]), turn + 1)
+        self.assertEqual((other.get("accounts/ann"), api.balances(self.asset, "bank")), (ann, ["99994"]))
+        self.assertEqual(len(other.get("accounts?prefix=users:")["items"]), 3)
+        rows = other.get(f"accounts/ann/statement?reader=ann&asset={self.asset}")["items"]
+        self.assertEqual([row["metadata"]["order"] for row in rows], [f"sealed {turn}" for turn in range(3)])
+        api.post("accounts/users:2/erase-name", {"leave_shares": True})
+
+        first = Caller(self.serve(self.first_config, 2).port)
+        for name in ("bank", "users:1", "users:2"):
+            refusal = first.ask("POST", "transfers", payment(self.asset, name, "ann"))
+            self.assertEqual(refusal.problem[:2], (409, "KEY_REPLACED"), name)
+        self.assertEqual(first.ask("GET", "balances").problem[:2], (503, "SIGNER_FAILED"), "and no partial sum")
+        for row, is_open in zip(rows, [True, False, False], strict=True):
+            shown = first.get(f"transactions/{row['transaction_id']}?reader=ann")
+            self.assertEqual(shown["metadata"]["order"] == row["metadata"]["order"], is_open)
+
+    def test_no_payment_fails_during_a_change_and_a_later_one_asks_for_no_signer(self) -> None:
+        payers = [f"payers:{number}" for number in range(6)]
+        for name in payers:
+            self.api.post("transfers", payment(self.asset, "bank", name, "10000"))
+        change, done = add_secret(self.config, *self.replicas), threading.Event()
+
+        def pay(number: int) -> int:
+            api, body, paid = (self.api, self.other)[number % 2], payment(self.asset, payers[number // 2], "till"), 0
+            for is_last in (False, True):
+                while True:
+                    if number % 3:
+                        api.post("transfers", body)
+                    else:
+                        self.assertEqual(api.post("writes", {"atomic": False, "writes": [{"transfer": body}]})["failed"], 0)
+                    paid += 1
+                    if is_last or done.is_set():
+                        break
+            return paid
+
+        with ThreadPoolExecutor(12) as pool:
+            counts = pool.map(pay, range(12))
+            try:
+                page = self.api.post("secret-changes?limit=2", change)
+                while not page["complete"]:
+                    page = self.other.post(f"secret-changes?limit=2&cursor={page['next']}", change)
+            finally:
+                done.set()
+            total = sum(counts)
+        self.assertEqual(self.api.balances(self.asset, "till"), [str(total)])
+        before = metric(PORT + 2, "cairn_http_requests_total{route=\"v2/accounts/signer")
+        self.assertGreater(before, 0)
+        self.other.post("transfers", payment(self.asset, payers[0], "till"))
+        self.assertEqual(metric(PORT + 2, "cairn_http_requests_total{route=\"v2/accounts/signer"), before)
+
+    def test_a_killed_change_goes_on_and_an_unkept_account_moves_at_its_first_use(self) -> None:
+        accounts = self.api.post("accounts", {"names": ["a", "b", "c"]})["items"]
+        url = f"--url={self.ledger.urls}"
+        run("asset", "create", f"--key={self.export('old')}", '--data={"a":1}', "--amount=5", url)
+        old = self.api.get("accounts/old")
+        change = add_secret(self.config, *self.replicas)
+        self.assertFalse(self.api.post("secret-changes?limit=2", change)["complete"])
+        self.replicas[0].stop(signal.SIGKILL)
+        self.assertEqual([is_replaced(PORT, it) for it in (*accounts, old)], [True, False, False, False])
+        self.assertEqual(self.other.post("secret-changes", change)["accounts"], 4)
+        self.assertEqual([is_replaced(PORT, it) for it in (*accounts, old)], [True, True, True, False])
+        self.assertEqual(self.other.ask("GET", "accounts/old").status, 404)
+        asset = self.other.get("accounts/old/balances")["items"][0]["asset_id"]
+        self.other.post("transfers", payment(asset, "old", "new"))
+        self.assertEqual([is_replaced(PORT, self.other.get(f"accounts/{it}")) for it in ("old", "new")], [True, True])
+
+    def test_an_account_whose_key_a_stranger_has_replaced_is_named_and_not_opened(self) -> None:
+        self.api.open("kept")
+        for name in ("kept", "unused"):
+            key = self.export(name)
+            taken = run("key", "replace", f"--key={key}", f"--out={key}.new", "--yes", f"--url={self.ledger.urls}")
+            self.assertEqual(taken.returncode, 0, taken.stderr)
+        change = add_secret(self.config, *self.replicas)
+        refusal = self.api.ask("POST", "secret-changes", {"fingerprint": "0" * 16})
+        self.assertEqual(refusal.problem, (400, "FIELD_VALUE", "fingerprint"))
+        self.assertEqual(self.api.post("secret-changes", change)["lost"], ["kept"])
+        for path, body in [("accounts", {"names": ["unused"]}), ("transfers", payment(self.asset, "bank", "unused"))]:
+            self.assertEqual(self.api.ask("POST", path, body).problem[:2], (409, "KEY_REPLACED"))
+
+    def test_an_account_moves_to_a_key_file_and_stays_there(self) -> None:
+        body = payment(self.asset, "bank", "ann")
+        paid = self.api.post("transfers", body, "first")
+        made = json.loads(run("key", "new", "--out", self.config.with_name("own.key"), "-o", "json").stdout)
+        signer = {"public_key": made["public_key"]}
+        self.assertEqual(self.api.ask("POST", "accounts/bank/signer", signer).problem[::2], (400, "public_key"))
+        rewrite(self.config, self.config.read_text() + '[successors]\nbank = ["own.key"]\n', *self.replicas)
+        self.other.post("transfers", body)
+        for _ in range(2):
+            self.api.post("accounts/bank/signer", signer)
+        self.other.post("accounts/bank/closed-keys", {"key": "never"})
+        self.api.post("secret-changes", add_secret(self.config, *self.replicas))
+        self.assertEqual(self.other.post("transfers", body, "first"), paid)
+        self.other.post("transfers", body)
+        path = f"/api/v2/accounts/{self.api.open('bank')['public_key']}/signer"
+        self.assertEqual(request(PORT, "GET", path).json["signer"], made["public_key"])
+
+    def test_grants_are_reloaded_and_a_mistake_keeps_no_revoked_one(self) -> None:
+        def grant(name: str, accounts: str = "*") -> str:
+            return f'[[grants]]\nkey = "{name}"\naccounts = ["{accounts}"]\nactions = ["read", "keys"]\n'
+
+        config = configure(self.stack, '\n[api.keys]\nfile = "api-keys.toml"\n')
+        keys = [json.loads(run("key", "api", "--name", name, "-o", "json").stdout) for name in "ab"]
+        config.with_name("api-keys.toml").write_text("\n".join(key["line"] for key in keys))
+        replica, start = self.serve(config, 2), config.read_text()
+        callers = [Caller(replica.port, key["key"]) for key in keys]
+        for grants, statuses in [(grant("a"), [200, 403]), ("[[grants]]\nkey = \n" + grant("b", "x"), [403, 200])]:
+            rewrite(config, start + grants, replica)
+            self.assertEqual([it.ask("GET", "accounts/x/balances").status for it in callers], statuses)
+        self.assertEqual(callers[1].ask("POST", "secret-changes", {"fingerprint": "0"}).status, 403)
+
+
+class Shards(unittest.TestCase):
+    def test_a_change_is_answered_only_when_every_shard_has_it(self) -> None:
+        stack = self.enterContext(ExitStack())
+        ledger, config = ShardedLedger(stack, PORT - 100), configure(stack)
+        replica = ShardedReplica(stack, config, PORT + 10, ledger.list)
+        api = Caller(replica.port)
+        assets = [api.create("bank", "10") for _ in range(4)]
+        change = add_secret(config, replica)
+        ledger.validators[1].stop()
+        self.assertEqual(api.ask("POST", "secret-changes", change).status, 503)
+        ledger.validators[1].start()
+        until("the change is complete", lambda: api.ask("POST", "secret-changes", change).status == 200)
+        self.assertEqual([is_replaced(port, api.get("accounts/bank")) for port in ledger.ports], [True, True])
+        for asset in assets:
+            api.post("transfers", payment(asset, "bank", "new"))
+        self.assertEqual([is_replaced(port, api.get("accounts/new")) for port in ledger.ports], [True, True])
