@@ -37,7 +37,6 @@ use parking_lot::{Condvar, Mutex};
 
 pub(crate) use self::{
     blocks::transactions,
-    cursor::Cursor,
     index::Facet,
     rows::{Metadata, Row, readers_in},
     view::{Found, Selection, View},

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use utoipa::ToSchema;
 
-use super::{FreeForm, Hash, Id, PublicKey};
+use super::{Amount, FreeForm, Hash, Id, PublicKey};
 use crate::{AttachedFile, Reference};
 
 /// A signed transaction of the BigchainDB 2.0 specification. Clients create it with a library or
