@@ -143,6 +143,10 @@ class Ledger:
             self._run(f"federation upgrade --key={key} --url=http://127.0.0.1:{port}")
         until("the ledger is upgraded", lambda: get(port, "status")["protocol"] > before)
 
+    def replace(self, key: Path, successor: Path) -> None:
+        where = f"--shards={self.folder}/shards.json" if self.has_shards else f"--url=http://127.0.0.1:{self.ports[0]}"
+        self._run(f"key replace --key={key} --successor={successor} {where}")
+
     def _home(self, port: int) -> Path:
         return self.folder / f"validator-{self.ports.index(port)}"
 

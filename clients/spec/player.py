@@ -92,6 +92,8 @@ class Player:
             return self.ledger.prune(self.key_file("filler"))
         if step["do"] == "upgrade":
             return self.ledger.upgrade()
+        if step["do"] == "replace":
+            return self.replace(step)
         if step["do"] == "create_signed":
             return self.create_signed(step)
         if step["do"] == "deliver":
@@ -158,6 +160,13 @@ class Player:
                 ids[at] = result["ids"][0]
         assert len(set(ids.values())) == len(ids), f"two calls have one transaction: {results}"
         assert step.get("commits", len(ids)) == len(ids), results
+
+    def replace(self, step: Step) -> None:
+        """Put a successor in the place of a key file, past the client that is tested."""
+        file = self.key_file(step["by"])
+        self.ledger.replace(file.rename(self.folder / f"{step['by']}_old.key"), file)
+        if step.get("forgets"):
+            file.write_text(re.sub(r"former: .*\n", "", file.read_text()))
 
     def create_signed(self, step: Step) -> None:
         """Create an asset in any protocol, past the client that is tested."""

@@ -55,6 +55,16 @@ def test_signatures_made_apart_give_the_bytes_of_the_vector(it):
     assert set() < Parsed.read(it["signed"]).signers() <= set(it["signers"])
 
 
+def test_a_successor_signs_for_its_address(tmp_path):
+    [it] = VECTORS["successors"]
+    (tmp_path / "key").write_text(it["file"])
+    prepared = Prepared.read(it["prepared"]).sign(SigningKey.read(tmp_path / "key"))
+    assert prepared.to_json() == it["with_signatures"]
+    assert Prepared.read(it["with_signatures"]).signed().decode() == it["signed"]
+    signed = Parsed.read(it["signed"])
+    assert (signed.signing_keys(), signed.signers()) == ({it["address"]: it["signer"]}, set())
+
+
 @pytest.mark.parametrize("it", VECTORS["groups"], ids=lambda it: it["name"])
 def test_a_group_binds_its_members(it):
     first, second = map(KEYS.get, it["signers"])

@@ -9,7 +9,7 @@ export type Condition = PublicKey | { threshold: number; of: readonly Condition[
 
 /** A condition as a transaction has it. */
 export type Details =
-  | { type: 'ed25519-sha-256'; public_key: PublicKey; signature?: string }
+  | { type: 'ed25519-sha-256'; public_key: PublicKey; signature?: string; signer?: PublicKey }
   | { type: 'threshold-sha-256'; threshold: number; subconditions: Details[] }
 
 export type Signatures = Map<PublicKey, Uint8Array>
@@ -46,7 +46,9 @@ export function canInclude(condition: Condition, keys: readonly PublicKey[], sig
 export function detailsOf(condition: Condition, signatures?: Signatures): Details {
   if (typeof condition === 'string') {
     const signature = signatures?.get(condition)
-    return { type: 'ed25519-sha-256', public_key: condition, signature: signature && base58.encode(signature) }
+    const signed = signature && { signature: base58.encode(signature.slice(0, 64)) }
+    const signer = signature?.length === 96 && { signer: base58.encode(signature.slice(64)) }
+    return { type: 'ed25519-sha-256', public_key: condition, signature: undefined, ...signed, ...signer }
   }
   const subconditions = condition.of.map((it) => detailsOf(it, signatures))
   return { type: 'threshold-sha-256', threshold: condition.threshold, subconditions }
@@ -57,7 +59,8 @@ export function conditionOf(details: Details, signatures?: Signatures): Conditio
   if (details.type === 'threshold-sha-256') {
     return { threshold: details.threshold, of: details.subconditions.map((it) => conditionOf(it, signatures)) }
   }
-  if (details.signature) signatures?.set(details.public_key, base58.decode(details.signature))
+  const signer = details.signer ? keyBytes(details.signer) : []
+  if (details.signature) signatures?.set(details.public_key, Uint8Array.of(...base58.decode(details.signature), ...signer))
   return details.public_key
 }
 
@@ -82,12 +85,15 @@ export function fulfillmentOf(condition: Condition, signatures: Signatures, paye
 /** The bytes that a fulfillment gives as the signature of a key. They are not verified. */
 export function signatureIn(fulfillment: string, key: PublicKey): Uint8Array {
   const [, rest = ''] = hex.encode(base64urlnopad.decode(fulfillment)).split(`${keyElement(key)}8140`)
-  return hex.decode(rest.slice(0, 128))
+  // No other element with this tag can follow a signature.
+  return hex.decode(rest.slice(0, 128) + (rest.startsWith('8220', 128) ? rest.slice(132, 196) : ''))
 }
 
 function fulfilled(condition: Condition, signatures: Signatures): string {
   if (typeof condition === 'string') {
-    return element('a4', keyElement(condition), element('81', hex.encode(signatures.get(condition) as Uint8Array)))
+    const signed = hex.encode(signatures.get(condition) as Uint8Array)
+    const signer = signed.slice(128)
+    return element('a4', keyElement(condition), element('81', signed.slice(0, 128)), signer && element('82', signer))
   }
   const met = condition.of.filter((it) => canSpend(it, [...signatures.keys()])).slice(0, condition.threshold)
   const fulfillments = met.map((it) => fulfilled(it, signatures))

@@ -36,7 +36,7 @@ export async function verifyFile(
     !found.erased &&
     found.terms.files?.some((it) => it.size === file.size && it.sha256 === file.sha256) &&
     (!asset || found.asset === asset || (signer && Object(found.terms.about).asset === asset)) &&
-    (!signer || found.isSignedBy(signer))
+    (!signer || found.signerFor(signer))
   await client.currentHeight()
   if (asset) await creation(client, asset)
   const receipts: Receipt[] = []

@@ -5,12 +5,13 @@ import { uriOf } from './conditions.js'
 import { InvalidAnswer, PaymentError, ShardError, Transient } from './errors.js'
 import { type Http, route } from './http.js'
 import { canonical } from './json.js'
-import { type PublicKey, type Signer, SigningKey, signatureBy } from './keys.js'
+import { ownKeyOf, type PublicKey, type Signer, SigningKey, signatureBy } from './keys.js'
 import { PAYERS_MAX, perClient, Recent } from './memory.js'
 import { Reads, transactionIn } from './reads.js'
 import { type Sent, sentOf } from './sending.js'
 import { batchedRead } from './sharing.js'
 import type { Signed } from './signed.js'
+import { isCommitted } from './successors.js'
 import { type IdempotencyKey, idempotencyKey, type Metadata, repeatable } from './terms.js'
 import type { Share } from './transaction.js'
 import { checkUnsharded } from './unsharded.js'
@@ -47,17 +48,31 @@ export async function hasUsed(client: Reads, payer: PublicKey, text?: string): P
 /** By payer: the key with which it conceals idempotency keys. */
 const secretsOf = perClient(() => new Recent<PublicKey, SigningKey>(PAYERS_MAX))
 
-/** A caller's key, and the text that stands for it in a payment that seals it. Only the payer can compute that. */
+/**
+ * A caller's key, and the text that stands for it in a payment that seals it. Only the payer can compute that. The texts
+ * of its former keys follow.
+ */
 export async function formsOf({ http }: Reads, payer: Signer, text?: string): Promise<string[]> {
   if (text === undefined) return []
   idempotencyKey(payer.publicKey, text)
-  let secret = secretsOf(http).get(payer.publicKey)
-  if (!secret) {
-    // A KMS keeps its seed. The scalar of a signature that is never sent is as secret.
-    secret = new SigningKey((await signatureBy(payer, utf8ToBytes('cairn/secret/1'))).slice(32))
-    secretsOf(http).set(payer.publicKey, secret)
+  const forms = [text]
+  for (const key of [payer, ...(payer.former ?? [])]) {
+    let secret = secretsOf(http).get(ownKeyOf(key))
+    if (!secret) {
+      // A KMS keeps its seed. The scalar of a signature that is never sent is as secret.
+      secret = new SigningKey((await signatureBy(key, utf8ToBytes('cairn/secret/1'))).slice(32))
+      secretsOf(http).set(ownKeyOf(key), secret)
+    }
+    forms.push(secret.mac('cairn/reference/1', text))
   }
-  return [text, secret.mac('cairn/reference/1', text)]
+  return forms
+}
+
+/** The concealed form of a key that a former key has used, or else that of the payer. */
+export async function concealedForm(client: Reads, payer: Signer, text?: string): Promise<string | undefined> {
+  const [, own, ...former] = await formsOf(client, payer, text)
+  for (const it of former) if (await hasUsed(client, payer.publicKey, it)) return it
+  return own
 }
 
 export async function hasUsedAny(client: Reads, payer: PublicKey, texts: string[]): Promise<boolean> {
@@ -113,7 +128,9 @@ export async function useOf(client: Reads, { payer, key }: IdempotencyKey, min_h
   if (answer.status === 404) return undefined
   const earlier = await transactionIn(client, path, answer)
   const used = earlier.terms.idempotency
-  if (used?.key !== key || used.payer !== payer || !(earlier.erased || earlier.isSignedBy(payer))) {
+  const signer = earlier.erased ? payer : earlier.signerFor(payer)
+  const isSigned = signer === payer || (signer && (await isCommitted(client, earlier)))
+  if (used?.key !== key || used.payer !== payer || !isSigned) {
     throw new InvalidAnswer(`${answer.url} shows a transaction that the payer has not signed with this idempotency key`)
   }
   return { answer, earlier }

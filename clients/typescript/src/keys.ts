@@ -1,8 +1,9 @@
 import { ed25519 } from '@noble/curves/ed25519.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
-import { bytesToHex, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
+import { bytesToHex, concatBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import { base58, bech32m } from '@scure/base'
+import { PaymentError } from './errors.js'
 import { Recent } from './memory.js'
 import { PrivateKey, verify } from './platform.js'
 
@@ -20,7 +21,12 @@ const privateKeys = new WeakMap<Signer, PrivateKey>()
 
 /** Signs with one key, which may be in a KMS, an HSM or WebCrypto. */
 export interface Signer {
+  /** For the successor of a replaced key, that of the address for which it signs. */
   readonly publicKey: PublicKey
+  /** The successor's own public key. */
+  readonly ownKey?: PublicKey
+  /** The keys that signed for the address before, the oldest first. */
+  readonly former?: readonly Signer[]
   /** Returns the 64 bytes of the pure Ed25519 signature of the message. */
   sign(message: Uint8Array): Uint8Array | Promise<Uint8Array>
 }
@@ -28,11 +34,16 @@ export interface Signer {
 /** A private key in memory. Logs and `JSON.stringify` show only its public key. */
 export class SigningKey implements Signer {
   readonly publicKey: PublicKey
+  declare readonly ownKey?: PublicKey
+  declare readonly former?: readonly SigningKey[]
   readonly #seed: Uint8Array
   readonly #key: PrivateKey
 
-  constructor(seed: Uint8Array) {
-    this.publicKey = publicKeyOf(ed25519.getPublicKey(seed))
+  /** With an `address` it signs for that, as the successor of the keys in `former`. */
+  constructor(seed: Uint8Array, address?: PublicKey, former: readonly SigningKey[] = []) {
+    const own = publicKeyOf(ed25519.getPublicKey(seed))
+    this.publicKey = address === undefined ? own : bareKey(address)
+    if (own !== this.publicKey) Object.assign(this, { ownKey: own, former })
     this.#seed = Uint8Array.from(seed)
     this.#key = new PrivateKey(this.#seed)
     privateKeys.set(this, this.#key)
@@ -52,18 +63,26 @@ export class SigningKey implements Signer {
 
   /** Reads the text of a key file, or a private key in Base58. */
   static fromText(text: string): SigningKey {
-    const seed = decoded(text.replace(/^\s*#.*$/gm, '').trim())
-    if (!seed) throw new TypeError('a key file must have one line with 32 bytes in Base58')
-    const key = new SigningKey(seed)
+    const lines = text.replace(/^\s*#.*$/gm, '').trim()
+    const [, address, head = '', own = ''] = /^(?:address: (\w+)\s+((?:former: \w+\s+)*))?(.*)$/s.exec(lines) ?? []
+    const seedOf = (it: string) => {
+      const seed = decoded(it)
+      if (!seed) throw new TypeError('a key file must have one line with 32 bytes in Base58')
+      return seed
+    }
+    const former = head.split('former: ').slice(1).map((it) => new SigningKey(seedOf(it.trim())))
+    const key = new SigningKey(seedOf(own), address, former)
     const named = /^# public key: (\w+)/m.exec(text)?.[1]
-    if (named && named !== key.publicKey) throw new TypeError(`the key file of ${named} is damaged`)
+    if (named && named !== ownKeyOf(key)) throw new TypeError(`the key file of ${named} is damaged`)
     return key
   }
 
   /** The text of its key file, which is secret. */
   toText(): string {
     const warning = '# Cairn private key (ed25519). Whoever reads the last line can sign as its owner.'
-    return `${warning}\n# public key: ${this.publicKey}\n${base58.encode(this.#seed)}\n`
+    const former = (this.former ?? []).map((it) => `former: ${base58.encode(it.#seed)}\n`)
+    const head = this.ownKey ? `address: ${this.address}\n${former.join('')}` : ''
+    return `${warning}\n# public key: ${ownKeyOf(this)}\n${head}${base58.encode(this.#seed)}\n`
   }
 
   sign(message: Uint8Array): Uint8Array {
@@ -80,6 +99,33 @@ export class SigningKey implements Signer {
 export async function signatureBy(signer: Signer, message: Uint8Array): Promise<Uint8Array> {
   const key = signer.sign === SigningKey.prototype.sign ? privateKeys.get(signer) : undefined
   return key ? key.signAsync(message) : signer.sign(message)
+}
+
+/** The public key that verifies its signatures. */
+export function ownKeyOf(signer: Signer): PublicKey {
+  return signer.ownKey ?? signer.publicKey
+}
+
+/** Throws for a successor that cannot tell whether a former key has made a write that only its secret finds. */
+export function checkFormerKeys(signer: Signer): void {
+  if (ownKeyOf(signer.former?.[0] ?? signer) === signer.publicKey) return
+  const cause = `this key lacks a former key of ${signer.publicKey}, so it cannot tell whether that has made this write`
+  const remedy = 'add the former keys, or use an idempotency key that is no sealed value'
+  throw new PaymentError(`${cause}: ${remedy}`, { code: 'FORMER_KEY_MISSING' })
+}
+
+/** The signature for its address. That of a successor covers the address, and has its own key appended. */
+export async function signatureFor(signer: Signer, message: Uint8Array): Promise<Uint8Array> {
+  const own = ownKeyOf(signer)
+  if (own === signer.publicKey) return signatureBy(signer, message)
+  return concatBytes(await signatureBy(signer, concatBytes(message, keyBytes(signer.publicKey))), keyBytes(own))
+}
+
+/** The key that has made a result of `signatureFor`, if that is valid. */
+export function signerIn(signature: Uint8Array, message: Uint8Array, address: PublicKey): PublicKey | undefined {
+  if (signature.length !== 96) return isSignature(signature, message, address) ? address : undefined
+  const signer = publicKeyOf(signature.slice(64))
+  return isSignature(signature.slice(0, 64), concatBytes(message, keyBytes(address)), signer) ? signer : undefined
 }
 
 /** The public key with these 32 bytes. */

@@ -4,9 +4,9 @@ import { isConflict } from './chain.js'
 import type { Template } from './create.js'
 import { hasCode, OutcomeUnknown, PaymentError, ShardError } from './errors.js'
 import { withoutTerms } from './fields.js'
-import { findEarlier, formsOf, hasUsedAny, shardThatUsed } from './idempotency.js'
+import { findEarlier, formsOf, hasUsedAny, shardThatUsed, useOf } from './idempotency.js'
 import { canonical } from './json.js'
-import { publicKeys, type Signer } from './keys.js'
+import { checkFormerKeys, publicKeys, type Signer } from './keys.js'
 import { Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
 import { derived, hasData } from './protection.js'
@@ -157,7 +157,8 @@ async function payNamed(payment: Payment, signers: [Signer, ...Signer[]]): Promi
 /** Sends a statement, or a transfer of named outputs, so that a repetition finds it in spite of salt and envelopes. */
 export async function sendNamed(client: Reads, { clear, protection }: Template, signers: [Signer, ...Signer[]]) {
   const isStatement = Boolean(clear.terms.about)
-  const once = isStatement || hasData(clear.fields) ? await derived(clear.fields, signers[0]) : undefined
+  if (isStatement) checkFormerKeys(signers[0])
+  const once = isStatement || hasData(clear.fields) ? await derivedOnce(client, clear, signers[0]) : undefined
   const idempotency =
     once && (isStatement || protection.readers.size > 0) ? { key: once.key, payer: signers[0].publicKey } : undefined
   const metadata = withTerms(clear.fields.metadata, { idempotency })
@@ -174,6 +175,15 @@ export async function sendNamed(client: Reads, { clear, protection }: Template, 
     )
   }
   return (await earlier()) ?? send().catch((error) => earlierDespite(error, earlier()))
+}
+
+/** The salt and the idempotency key with which a former key has made a write, or else those of the signer. */
+async function derivedOnce(client: Reads, { fields }: Prepared, signer: Signer) {
+  for (const former of signer.former ?? []) {
+    const once = await derived(fields, former)
+    if (await useOf(client, { payer: signer.publicKey, key: once.key })) return once
+  }
+  return derived(fields, signer)
 }
 
 /** The ledger may have a transfer of named outputs from a release that named no chain. */

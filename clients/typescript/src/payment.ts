@@ -4,9 +4,9 @@ import { allOf, type Condition, keysOf, uriOf } from './conditions.js'
 import { metadataOf, type Template, type WriteOptions } from './create.js'
 import { isDrafted, markDrafted } from './drafts.js'
 import { PaymentError, unlessPruned, unlessStoreUnavailable } from './errors.js'
-import { checkUnusedElsewhere, findEarlier, formsOf, hasUsedAny, isSameShare } from './idempotency.js'
+import { checkUnusedElsewhere, concealedForm, findEarlier, formsOf, hasUsedAny, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
-import { bareKey, type PublicKey, type Signer } from './keys.js'
+import { bareKey, checkFormerKeys, type PublicKey, type Signer } from './keys.js'
 import {
   checkedWrite,
   checkNoName,
@@ -118,7 +118,7 @@ export class Payment {
     })
     payment.#metadata = metadata
     if (transfer.escrow) payment.#ledgerMs = await client.ledgerTimeMs()
-    const [, concealed] = how.signer ? await formsOf(client, how.signer, text) : []
+    const concealed = how.signer && (await concealedForm(client, how.signer, text))
     const otherKey = concealed && idempotencyKey(keys[0] ?? '', concealed).key
     payment.protection = await Protection.of(
       client,
@@ -128,7 +128,10 @@ export class Payment {
       undefined,
       otherKey,
     )
-    if (text && concealed) payment.#addConcealedKey(concealed, payment.protection.sealsText(text))
+    if (!text || !concealed || !how.signer) return payment
+    const isSealed = payment.protection.sealsText(text)
+    if (isSealed) checkFormerKeys(how.signer)
+    payment.#addConcealedKey(concealed, isSealed)
     return payment
   }
 

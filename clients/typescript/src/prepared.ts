@@ -11,7 +11,7 @@ import {
 } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { canonical, copiedObject, parseExact } from './json.js'
-import { bareKey, isSignature, type PublicKey, type Signer, SigningKey, signatureBy } from './keys.js'
+import { bareKey, type PublicKey, type Signer, SigningKey, signatureFor, signerIn } from './keys.js'
 import { Signed } from './signed.js'
 import { type Terms, withTerms } from './terms.js'
 import {
@@ -74,7 +74,7 @@ export class Prepared {
   async sign(...signers: Signer[]): Promise<this> {
     for (const { condition, message, signatures } of this.#inputs) {
       for (const signer of signers.filter((it) => keysOf(condition).includes(it.publicKey))) {
-        const signature = await signatureBy(signer, message.slice())
+        const signature = await signatureFor(signer, message.slice())
         if (!(signer instanceof SigningKey)) checkSignature(signature, message, signer.publicKey)
         signatures.set(signer.publicKey, signature)
       }
@@ -138,6 +138,6 @@ function build(head: Partial<Transaction>, { shares, metadata, terms }: Contents
 }
 
 function checkSignature(signature: Uint8Array, message: Uint8Array, key: PublicKey): void {
-  if (isSignature(signature, message, key)) return
+  if (signerIn(signature, message, key)) return
   throw new InvalidAnswer(`the signature by ${key} is not one of this transaction`, { code: 'SIG_INVALID' })
 }

@@ -4,7 +4,7 @@ import { demandsOf, type Sealing } from './demands.js'
 import { checked, checkOf, padded, READERS_MAX, sealFields } from './envelope.js'
 import { type Content, envelopesOf, fieldsOf, withFields, withoutTerms } from './fields.js'
 import { canonical, parseExact } from './json.js'
-import { type PublicKey, type Signer, SigningKey } from './keys.js'
+import { ownKeyOf, type PublicKey, type Signer, SigningKey } from './keys.js'
 import { Prepared } from './prepared.js'
 import type { Reader } from './reader-keys.js'
 import { readerKey } from './readers.js'
@@ -98,7 +98,8 @@ export class Protection {
   }
 
   /** Whether an earlier transaction has this data and metadata, as far as that can be known. */
-  matches({ fields, erased }: Signed): boolean {
+  matches(earlier: Signed): boolean {
+    const { fields, erased } = earlier
     if (erased) return true
     const envelopes = envelopesOf(fields)
     const names = (readers: Reader[] = []) => readers.map((it) => it.reader).sort()
@@ -110,9 +111,11 @@ export class Protection {
       const isAlike = needed.every((it) => found.includes(it)) && found.every((it) => allowed.includes(it))
       if (!isAlike || !this.values.has(path)) return false
     }
+    const signer = this.checker && envelopes.size > 0 && earlier.signerFor(this.checker.publicKey)
+    const checker = [this.checker, ...(this.checker?.former ?? [])].find((it) => it && ownKeyOf(it) === signer)
     for (const [path, it] of envelopes) {
       const { check, key_hash } = checked(it)
-      if (check && this.checker && check !== checkOf(key_hash, this.values.get(path), this.checker)) return false
+      if (check && checker && check !== checkOf(key_hash, this.values.get(path), checker)) return false
     }
     const opened = fieldsOf(withFields(fields, envelopes.keys(), (path) => this.values.get(path)))
     const [theirs, own] = [opened, this.values].map((it) => canonical(Object.fromEntries(it)))

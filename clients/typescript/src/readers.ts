@@ -6,6 +6,7 @@ import { canonical } from './json.js'
 import { bareKey, keyBytes, type PublicKey } from './keys.js'
 import type { ReaderKeys } from './reader-keys.js'
 import { agreed, currentIfAbsent, PROVEN, Reads } from './reads.js'
+import { isCommitted, isSuccessor } from './successors.js'
 import { randomSalt } from './terms.js'
 
 /** A validator could invent publications without end. */
@@ -35,19 +36,24 @@ async function lastPublished(client: Reads, reader: PublicKey, mayBePruned = fal
   const chain = await client.chainId()
   const number = await agreed(client, `the reader key of ${reader}`, (at) => count(at, reader))
   if (number === 0) return { number }
-  const read = (at: Reads) => published(at, chain, reader, number)
+  const read = (at: Reads) => published(client, at, chain, reader, number)
   const key = agreed(client, `that ${reader} has no key`, read, (it) => (it ? PROVEN : null))
   return { number, key: await (mayBePruned ? unlessPruned(key) : key) }
 }
 
-async function published(client: Reads, chain: string, reader: PublicKey, number: number): Promise<string | undefined> {
+/** `client` asks one of the validators of `all`. */
+async function published(all: Reads, client: Reads, chain: string, reader: PublicKey, number: number) {
   const found = await currentIfAbsent(client, async () =>
     (await client.http.read(pathOf(reader, number))).transaction(),
   )
   if (found.erased) return undefined
   const key = Object(found.fields.asset?.data).reader_key
   const hasTerms = canonical({ ...found.terms, ...termsOf(chain, reader, number) }) === canonical(found.terms)
-  const isAlone = found.fields.inputs.every((it) => it.owners_before.join() === reader) && found.isSignedBy(reader)
+  const signer = found.signerFor(reader)
+  const isProven = !signer || signer === reader || (await isSuccessor(client, reader, signer))
+  if (!isProven && !(all.http.state.urls.length > 1 && (await isCommitted(all, found))))
+    throw new InvalidAnswer(`no replacement proves the signer of ${found.id}: add the URL of another node`)
+  const isAlone = found.fields.inputs.every((it) => it.owners_before.join() === reader) && signer
   if (hasTerms && isAlone && typeof key === 'string' && /^[0-9a-f]{64}$/.test(key)) return key
   throw new InvalidAnswer(`${found.id} publishes no reader key of ${reader}`)
 }

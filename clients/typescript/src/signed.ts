@@ -2,7 +2,7 @@ import type { Api } from './api.js'
 import { signatureIn } from './conditions.js'
 import { InvalidAnswer, PaymentError } from './errors.js'
 import { parseExact, type Spelling } from './json.js'
-import { isSignature, type PublicKey } from './keys.js'
+import { type PublicKey, signerIn } from './keys.js'
 import { paidAsset, type Terms } from './terms.js'
 import { bodyOf, hashOf, idOf, sharesOf, type Transaction, type Unspent, withMessages } from './transaction.js'
 
@@ -39,10 +39,18 @@ export class Signed {
     return hashOf(bodyOf(this.fields, this.#spelling))
   }
 
-  /** Whether an input has a valid signature of this key. */
+  /** Whether an input has a valid signature of this key itself. */
   isSignedBy(key: PublicKey): boolean {
-    const inputs = withMessages(this.fields, this.#spelling)
-    return inputs.some(({ input, message }) => isSignature(signatureIn(input.fulfillment, key), message, key))
+    return this.signerFor(key) === key
+  }
+
+  /** The key that has validly signed an input in the place of an address. Only a commit shows that another key may. */
+  signerFor(address: PublicKey): PublicKey | undefined {
+    for (const { input, message } of withMessages(this.fields, this.#spelling)) {
+      const signer = signerIn(signatureIn(input.fulfillment, address), message, address)
+      if (signer) return signer
+    }
+    return undefined
   }
 
   output(index: number): Unspent {

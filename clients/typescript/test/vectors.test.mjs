@@ -43,6 +43,15 @@ test('the signature of a payer in an inner threshold stays', async () => {
   assert.ok(prepared.signed().isSignedBy(payer.publicKey))
 })
 
+test('a successor signs for its address', async () => {
+  const [it] = vectors.successors
+  const key = SigningKey.fromText(it.file)
+  assert.equal(key.toText(), it.file)
+  assert.equal((await new Prepared(it.prepared).sign(key)).toText(), it.with_signatures)
+  const signed = new Prepared(it.with_signatures).signed()
+  assert.deepEqual([signed.text, signed.signerFor(it.address), signed.isSignedBy(it.address)], [it.signed, it.signer, false])
+})
+
 test('what is not JSON is refused', () => {
   for (const value of [NaN, new Map(), [undefined], '\ud800', () => {}]) assert.throws(() => canonical({ value }))
   for (const text of ['01', '--1', '1.', '"1', '[1e]']) assert.throws(() => parseExact(text), SyntaxError)

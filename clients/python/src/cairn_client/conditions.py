@@ -71,7 +71,9 @@ def details(condition: Condition, signatures: Mapping[str, bytes]) -> Json:
     if isinstance(condition, str):
         fields = {"public_key": condition, "type": "ed25519-sha-256"}
         if condition in signatures:
-            fields["signature"] = base58.encode(signatures[condition])
+            fields["signature"] = base58.encode(signatures[condition][:64])
+            if signer := signatures[condition][64:]:
+                fields["signer"] = base58.encode_public(signer)
         return fields
     return {
         "subconditions": [details(it, signatures) for it in condition.subconditions],
@@ -89,6 +91,8 @@ def condition_of(details: Json, signatures: dict[str, bytes] | None = None) -> C
     key: str = details["public_key"]
     if signatures is not None and details.get("signature"):
         signatures[key] = base58.decode(details["signature"], 64)
+        if "signer" in details:
+            signatures[key] += base58.decode_public(details["signer"])
     return key
 
 
@@ -112,16 +116,18 @@ def signatures_in(fulfillment: str) -> dict[str, bytes]:
 
 def _signatures(data: bytes) -> Iterator[tuple[str, bytes]]:
     for tag, contents in _elements(data):
-        (_, first), (_, second) = _elements(contents)
+        first, *rest = (it for _, it in _elements(contents))
         if tag == _ED25519:
-            yield base58.encode_public(first), second
+            yield base58.encode_public(first), b"".join(rest)
         else:
             yield from _signatures(first)
 
 
 def _fulfil(condition: Condition, signatures: Mapping[str, bytes]) -> bytes:
     if isinstance(condition, str):
-        return _der(_ED25519, _der(0x80, base58.decode_public(condition)) + _der(0x81, signatures[condition]))
+        signature, signer = signatures[condition][:64], signatures[condition][64:]
+        contents = _der(0x80, base58.decode_public(condition)) + _der(0x81, signature)
+        return _der(_ED25519, contents + (_der(0x82, signer) if signer else b""))
     met = [it for it in condition.subconditions if can_spend(it, signatures)]
     del met[condition.threshold :]
     unmet = [_encode(it) for it in condition.subconditions if it not in met]

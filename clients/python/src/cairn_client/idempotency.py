@@ -20,14 +20,15 @@ from .errors import (
     ShardError,
     Transient,
 )
-from .keys import Signer, SigningKey
-from .protection import Protection
+from .keys import Signer, SigningKey, former_keys, own_key
+from .protection import Protection, derived
 from .queues import Job
 from .response import answer_of
 from .sending import Sent, committed
 from .session import Session, last_answer, with_query
+from .successors import is_committed
 from .terms import Draft, key_of
-from .transaction import TERMS, Parsed
+from .transaction import TERMS, Parsed, Prepared
 
 D = TypeVar("D", bound=Draft)
 Use = tuple[Parsed, Sent]
@@ -81,15 +82,38 @@ def has_used(session: Session, payer: str, text: str | None) -> Flow[bool]:
 
 
 def forms_of(session: Session, payer: Signer, text: str | None) -> Flow[list[str]]:
-    """A caller's key, and the text that stands for it in a payment that seals it. Only the payer can compute that."""
+    """A caller's key, and the text that stands for it in a payment that seals it. Only the payer can compute that.
+
+    The texts of its former keys follow.
+    """
     if text is None or isinstance(text, NewKey):
         return []
     key_of(text)
-    if not (secret := session.secrets.get(payer.public)):
-        # A KMS keeps its seed. The scalar of a signature that is never sent is as secret.
-        secret = SigningKey((yield from call(payer.sign, b"cairn/secret/1"))[32:])
-        session.secrets.put(payer.public, secret)
-    return [text, secret.mac("cairn/reference/1", text)]
+    forms = [text]
+    for key in (payer, *former_keys(payer)):
+        if not (secret := session.secrets.get(own_key(key))):
+            # A KMS keeps its seed. The scalar of a signature that is never sent is as secret.
+            secret = SigningKey((yield from call(key.sign, b"cairn/secret/1"))[32:])
+            session.secrets.put(own_key(key), secret)
+        forms.append(secret.mac("cairn/reference/1", text))
+    return forms
+
+
+def concealed_form(session: Session, payer: str, forms: Sequence[str]) -> Flow[str]:
+    """Of the result of `forms_of`, the text that a former key has used, or else that of the present one."""
+    for text in forms[2:]:
+        if (yield from has_used(session, payer, text)):
+            return text
+    return forms[1]
+
+
+def derived_once(session: Session, write: Prepared, signer: Signer) -> Flow[tuple[str, str]]:
+    """The salt and the idempotency key with which a former key has made a write, or else those of the signer."""
+    for former in former_keys(signer):
+        salt, key = yield from call(derived, write, former)
+        if (yield from use_of(session, {"payer": signer.public, "key": key})):
+            return salt, key
+    return (yield from call(derived, write, signer))
 
 
 def has_used_any(session: Session, payer: str, texts: Sequence[str]) -> Flow[bool]:
@@ -257,7 +281,10 @@ def _read_use(session: Session, key: Json) -> Flow[Use | None]:
     with answer_of(session.url):
         found = yield from reads.transaction_in(session, path, report)
         used = found.terms["idempotency"]
-        is_signed = found.erased or key["payer"] in found.signers()
+        signer = found.signing_keys().get(key["payer"])
+        is_signed = (
+            found.erased or signer == key["payer"] or (signer and (yield from is_committed(session, found)))
+        )
         if (used["payer"], used["key"]) != (key["payer"], key["key"]) or not is_signed:
             raise ValueError(f"the payer has not signed {found.id} with this idempotency key")
         return found, committed(report | {"resubmitted": True}, found)

@@ -17,20 +17,22 @@ from .canonical import Json, canonical, checked_id, parse
 from .chains import CHOICES_MAX, CONFLICT_PAUSE_MAX_S, Order, Payer, too_many_conflicts
 from .conditions import Condition, all_of, can_spend, checked_condition, keys_of
 from .creation import sign_and_send
-from .effects import Flow, Sleep, call
+from .effects import Flow, Sleep
 from .errors import Insufficient, NotFound, OutcomeUnknown, PaymentError, Rejected, ShardError, Transient
 from .fields import without_terms
 from .idempotency import (
     Once,
     check_unused_elsewhere,
+    concealed_form,
+    derived_once,
     forms_of,
     given_key,
     has_used_any,
     shard_that_used,
     with_key,
 )
-from .keys import Signer
-from .protection import Protection, derived, has_data, protection_of
+from .keys import Signer, check_former_keys
+from .protection import Protection, has_data, protection_of
 from .seal_paths import Seal
 from .sending import Sent, Submission, committed, sign
 from .session import Session, check_future
@@ -384,7 +386,7 @@ def payment_of(
             metadata[TERMS]["idempotency"]["request"] = key_of(f"everything{named}")
     content = {"asset": {"id": checked_id(transfer.asset)}, "metadata": metadata}
     forms = (yield from forms_of(session, signer, transfer.idempotency_key)) if signer else []
-    other_key = key_of(forms[1]) if forms else None
+    other_key = key_of((yield from concealed_form(session, keys[0], forms))) if forms else None
     protection = yield from protection_of(session, content, transfer.seal, signer, other_key=other_key)
     taken = len(canonical(metadata)) + OWNER_BYTES * sum(len(keys_of(it)) for it in owners)
     wallet = Wallet(session, transfer.asset, keys, ROOM_BYTES - taken - protection.added_bytes())
@@ -392,7 +394,8 @@ def payment_of(
     payment = _Payment(
         transfer, wallet, shares, protection.content["metadata"], protection, ledger_ms, other_key
     )
-    if forms and protection.seals_text(forms[0]):
+    if signer and forms and protection.seals_text(forms[0]):
+        check_former_keys(signer)
         # The hash of the text would confirm a guess of a sealed value.
         payment.metadata[TERMS]["idempotency"]["key"], payment.other_key = other_key, key_of(forms[0])
     return payment
@@ -430,7 +433,7 @@ def _send_named(
     session: Session, clear: Prepared, protection: Protection, keys: Sequence[Signer]
 ) -> Flow[Sent]:
     """Send a transfer of named outputs, so that a repetition finds it in spite of salt and envelopes."""
-    salt, key = (yield from call(derived, clear, keys[0])) if has_data(clear) else ("", "")
+    salt, key = (yield from derived_once(session, clear, keys[0])) if has_data(clear) else ("", "")
     if protection.readers:
         clear = clear.with_terms(idempotency={"key": key, "payer": keys[0].public})
     once = Once(session, None, {TERMS: clear.terms}, protection, lambda it: it.spends == clear.spends)

@@ -67,8 +67,11 @@ class Protection:
                     return False
             elif found != set(self.readers.get(path, ())) or not found:
                 return False
+        keys = (self.checker, *self.checker.former) if self.checker else ()
+        signers = earlier.signing_keys().values() if envelopes and keys else ()
+        checker = next((it for it in keys if it.signer in signers), None)
         for path, it in envelopes.items():
-            if self.checker and it.get("check") not in (None, check_of(it, values[path], self.checker)):
+            if checker and it.get("check") not in (None, check_of(it, values[path], checker)):
                 return False
         opened = with_fields(earlier.body, {path: values[path] for path in envelopes})
         return canonical(fields_of(opened)) == canonical(values)

@@ -6,6 +6,7 @@ from .canonical import Json, checked_id
 from .effects import Flow
 from .errors import NotFound, Pruned, SealError
 from .session import PROVEN, Session
+from .successors import is_committed, is_successor
 from .transaction import Parsed
 
 # A validator could invent publications without end.
@@ -35,8 +36,12 @@ def last_published(
         found = Parsed(report["transaction"], allows_erased=True)
         if found.erased:
             return None
-        if found.terms | terms_of(chain, reader, number) != found.terms or found.signers() != {reader}:
+        signers = found.signing_keys()
+        if found.terms | terms_of(chain, reader, number) != found.terms or signers.keys() != {reader}:
             raise ValueError(f"{found.id} publishes no reader key of {reader}")
+        is_proven = signers[reader] == reader or (yield from is_successor(at, reader, signers[reader]))
+        if not is_proven and not (len(session.urls) > 1 and (yield from is_committed(session, found))):
+            raise ValueError(f"no replacement proves the signer of {found.id}: add the URL of another node")
         return checked_id((found.data or {})["reader_key"])
 
     try:

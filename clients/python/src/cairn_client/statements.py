@@ -8,11 +8,10 @@ from . import reads
 from .canonical import Json, canonical
 from .conditions import all_of
 from .creation import Create, create, sign_and_send, template
-from .effects import Flow, call
+from .effects import Flow
 from .errors import Pruned, Transient
-from .idempotency import Once
-from .keys import Signer
-from .protection import derived
+from .idempotency import Once, derived_once
+from .keys import Signer, check_former_keys
 from .response import SEARCH_OFF, answer_of
 from .sending import Sent
 from .session import Session, last_answer, with_query
@@ -34,7 +33,8 @@ def attest(session: Session, about: str, content: Create, issuer: Signer) -> Flo
     if statement.idempotency_key is not None:
         return (yield from create(session, statement, issuer))
     clear, protection = yield from template(session, statement, issuer.public, issuer)
-    salt, key = yield from call(derived, clear, issuer)
+    check_former_keys(issuer)
+    salt, key = yield from derived_once(session, clear, issuer)
     clear = clear.with_terms(idempotency={"key": key, "payer": issuer.public})
     once = Once(session, None, {TERMS: clear.terms}, protection, lambda it: it.outputs == clear.outputs)
     sent = yield from once.run(sign_and_send(session, protection.apply(clear, salt), [issuer]))

@@ -11,7 +11,7 @@ from . import conditions
 from .canonical import Json, canonical, checked_id, digest, parse
 from .conditions import Condition, all_of, can_include, can_spend, condition_of, details, keys_of
 from .errors import PaymentError
-from .keys import Signer, holds, is_in_memory
+from .keys import Signer, is_in_memory, signature_for, signer_in
 
 AMOUNT_MAX = 9 * 10**18
 # An `int` counts shares. A `Decimal` is in the unit of the class, which has `decimals` places.
@@ -95,12 +95,16 @@ class Parsed(Body):
         return digest(self.body, as_written=self._as_written)
 
     def signers(self) -> set[str]:
-        """The keys with a valid signature of an input. After an erasure none can be checked."""
+        """The keys with a valid signature of their own for an input. After an erasure none can be checked."""
+        return {address for address, signer in self.signing_keys().items() if signer == address}
+
+    def signing_keys(self) -> dict[str, str]:
+        """By address, the key that has validly signed in its place. Only a commit shows that another key may."""
         return {
-            key
+            address: signer
             for signatures, message in zip(self._signatures, self._messages(self._as_written))
-            for key, signature in signatures.items()
-            if holds(key, message, signature)
+            for address, signature in signatures.items()
+            if (signer := signer_in(address, message, signature))
         }
 
 
@@ -164,7 +168,7 @@ class Prepared(Body):
         for (condition, signatures), message in zip(self._inputs, self._messages()):
             for key in keys:
                 if key.public in keys_of(condition) and key.public not in signatures:
-                    signature = key.sign(message)
+                    signature = signature_for(key, message)
                     if not is_in_memory(key):
                         _check(key.public, message, signature)
                     signatures[key.public] = signature
@@ -274,7 +278,7 @@ def _names_in(value: object) -> Iterator[str]:
 
 
 def _check(key: str, message: bytes, signature: bytes) -> None:
-    if not holds(key, message, signature):
+    if not signer_in(key, message, signature):
         raise ValueError(f"the signature by {key} is not one of this transaction")
 
 

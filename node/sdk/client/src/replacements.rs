@@ -116,3 +116,39 @@ pub fn check_former_keys(key: &SigningKey) -> Result<()> {
         Err(TermsError::FormerKeyMissing(key.public()).into())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use cairn_ledger::{json::Strictness, transaction::parse};
+    use cairn_testing::stub::Stub;
+
+    use super::*;
+    use crate::{Prepared, client_of, keys};
+
+    fn vector(name: &str) -> String {
+        let all: serde_json::Value =
+            serde_json::from_str(include_str!("../../../../clients/vectors.json")).unwrap();
+        all["successors"][0][name].as_str().unwrap().to_owned()
+    }
+
+    #[test]
+    fn a_successor_signs_the_bytes_of_the_vector() {
+        let mut prepared = Prepared::read(vector("prepared").as_bytes()).unwrap();
+        prepared.sign(&[&keys::parse(&vector("file")).unwrap()]);
+        assert_eq!(prepared.to_json(), vector("with_signatures").into_bytes());
+        assert_eq!(prepared.signed().unwrap(), vector("signed").into_bytes());
+    }
+
+    #[test]
+    fn the_only_validator_cannot_invent_a_successor() {
+        let signed = parse(vector("signed").into_bytes().into(), Strictness::Strict).unwrap();
+        let signer = vector("signer");
+        // It names the forged transaction itself as the replacement.
+        let successors = format!(r#"[{{"key":"{signer}","id":"{}"}}]"#, signed.id());
+        let listed = format!(r#"{{"signer":"{signer}","successors":{successors},"as_of":1}}"#);
+        let stub = Stub::start(vec![(200, &listed), (200, &vector("signed"))]);
+        let error = client_of(&[&stub]).prove_signers(&signed).unwrap_err();
+        let Error::InvalidAnswer(answer) = &error else { panic!("{error}") };
+        assert!(matches!(answer.fault, Fault::UnprovenSuccessor(..)), "{error}");
+    }
+}

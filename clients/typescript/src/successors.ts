@@ -1,0 +1,29 @@
+// Checks the signatures that other keys have made for an address. Anybody can make one, and only the ledger refuses it.
+import type { Api } from './api.js'
+import { unlessPruned } from './errors.js'
+import { route } from './http.js'
+import type { PublicKey } from './keys.js'
+import { agreed, type Reads } from './reads.js'
+import type { Signed } from './signed.js'
+
+/** Whether two validators, or the only one, have committed a transaction, and so accepted its signers. */
+export function isCommitted(client: Reads, { id }: Signed): Promise<boolean> {
+  return agreed(client, `the signers of ${id}`, async (at) => {
+    await at.currentHeight()
+    return (await at.get<Api['Report']>(route`transactions/${id}`)).status === 'committed'
+  })
+}
+
+/** Whether replacements lead from an address to a key, each signed by the key that it replaces. */
+export async function isSuccessor(client: Reads, address: PublicKey, signer: PublicKey): Promise<boolean> {
+  const path = route`accounts/${address}/signer`
+  let replaced = address
+  for (const { key, id } of (await client.get<{ successors: { key: PublicKey; id: string }[] }>(path)).successors) {
+    const found = await unlessPruned(client.transaction(id))
+    const { about, successor } = Object(found?.terms)
+    if (about?.key !== replaced || successor !== key || !found?.isSignedBy(replaced)) return false
+    if (key === signer) return true
+    replaced = key
+  }
+  return false
+}
