@@ -15,6 +15,7 @@ use cairn_ledger::{
     block::Place,
     class::{Decimals, Power},
     register::REASON,
+    terms::Subject,
     transaction::Operation,
 };
 use maud::{Markup, html};
@@ -172,6 +173,8 @@ impl Effect {
             (Operation::ValidatorElection | Operation::ChainMigrationElection, _) => {
                 "Proposal of an election"
             }
+            _ if self.step.terms.successor.is_some() => "Key replaced",
+            _ if self.step.terms.allow.is_some() => "Allowance given",
             (Operation::Create, AssetKind::Statement) => "Statement",
             (Operation::Transfer, AssetKind::Statement) if self.power().is_some() => {
                 "Statement withdrawn"
@@ -215,6 +218,10 @@ impl Effect {
     pub(super) fn sentences(&self, reader: &Reader, most: usize) -> Result<Markup, ApiError> {
         if let Some(act) = &self.act {
             return Ok(html! { p.effect { (act.sentence(reader, &self.asset)?) } });
+        } else if let Some(it) = self.step.terms.replacement() {
+            return Ok(
+                html! { p.effect { (reader.key(&it.key)) " was replaced by " (reader.key(&it.successor)) ", which signs in its place from now on." } },
+            );
         } else if !self.has_shares() {
             return Ok(
                 html! { p.effect { (reader.keys(&self.signers)) (self.declared(reader)?) "." } },
@@ -241,6 +248,9 @@ impl Effect {
             }
             @if self.takers.len() > most {
                 p.effect { a href={ "/explorer/transactions/" (self.step.id) } { "and " (self.takers.len() - most) " more" } }
+            }
+            @if let Some(used) = &self.step.terms.allowance {
+                p.effect { (reader.key(&used.spender)) " signed in the owner's place, by " a href={ "/explorer/transactions/" (used.id) } { "an allowance" } "." }
             }
             @if let Some(record) = &self.step.moved { (moves::outcome(reader, record)?) }
             @if self.power().is_some() {
@@ -314,8 +324,19 @@ impl Effect {
         let Asset { id, kind, about, data, .. } = &*self.asset;
         let link = |text: &str| html! { a href={ "/explorer/transactions/" (id) } { (text) } };
         let is_new = self.step.id == *id;
+        let shares = |asset, amount: u64| -> Result<Markup, ApiError> {
+            let amount = layout::amount(reader.decimals(&asset)?, &amount);
+            Ok(html! { (amount) "\u{a0}× " (reader.subject(&Subject::Asset(asset))?) })
+        };
         Ok(html! {
             @match (about, kind) {
+                (Some(subject), _) if self.step.terms.allow.is_some() => {
+                    @for it in self.step.terms.allow.iter() {
+                        " allowed " (reader.subject(subject)?) " to transfer " (shares(it.asset, it.amount)?) " until " (layout::time(it.until))
+                        @if let Some(price) = it.price { ", for " (shares(price.asset, price.amount)?) }
+                    }
+                    @if self.step.outputs.iter().any(|(it, _)| it.spent_by.is_some()) { ", " span.bad { "revoked since" } }
+                }
                 (Some(subject), _) => {
                     @if is_new { " made " } @else { " revoked " } (link("a statement")) " about " (reader.subject(subject)?)
                     @if let Some(title) = data::title(data) { ": " q { bdi { (title) } } }

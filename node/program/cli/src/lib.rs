@@ -411,6 +411,11 @@ mod tests {
     #[rustfmt::skip]
     const LINES: &[(&str, bool, &str)] = &[
         ("cairn dev",                                                        true,  "all defaults"),
+        ("cairn key replace --key a.key --successor b.key",                  true,  "a replacement"),
+        ("cairn key replace --key a.key",                                    false, "no successor"),
+        ("cairn asset allowance give EUR 5 --spender KEY --deadline 1d",     true,  "an allowance"),
+        ("cairn asset allowance give EUR 5 --spender KEY",                   false, "it needs an end"),
+        ("cairn asset allowance list",                                       false, "whose?"),
         ("cairn dev --gateway 127.0.0.1:9980",                               true,  "with a gateway"),
         ("cairn gateway --config g.toml --listen localhost:1",               true,  "it serves"),
         ("cairn gateway --listen 9980",                                      false, "no address"),

@@ -134,6 +134,10 @@ impl StateReader {
         if !matches!(kind, Kind::Statement) || !self.has_status() {
             return Ok(Judged::default());
         }
+        // An allowance ends in other ways, and has a route of its own.
+        if query.in_registry(|registry, view| registry.granted_allowance(view, id))?.is_some() {
+            return Ok(Judged::default());
+        }
         let mut state = AssetState::default();
         state.expires_ms = figures.expires_ms;
         let output = OutputReference { transaction: id, index: 0 };

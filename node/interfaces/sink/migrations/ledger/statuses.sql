@@ -5,7 +5,7 @@ DO $$
 BEGIN
     PERFORM FROM pg_class
     WHERE oid = to_regclass('statuses') AND pg_has_role(relowner, 'USAGE')
-      AND pg_get_viewdef(to_regclass('statuses')) NOT LIKE '%asset_status(%';
+      AND pg_get_viewdef(to_regclass('statuses')) NOT LIKE '%successor%';
     IF NOT FOUND THEN
         RETURN;
     END IF;
@@ -22,6 +22,6 @@ BEGIN
     LEFT JOIN expiries e ON e.asset_id = s.id
     LEFT JOIN spends ON spends.transaction_id = s.id
     LEFT JOIN transactions ending ON ending.id = spends.spent_by
-    WHERE NOT t.metadata->'$cairn' ?| '{freeze,custody,motion}';
+    WHERE NOT t.metadata->'$cairn' ?| '{freeze,custody,motion,successor,allow}';
 EXCEPTION WHEN lock_not_available THEN
 END $$;

@@ -4,7 +4,7 @@ DO $$
 BEGIN
     PERFORM FROM pg_class
     WHERE oid = to_regclass('current_statements') AND pg_has_role(relowner, 'USAGE')
-      AND pg_get_viewdef(to_regclass('current_statements')) NOT LIKE '%.expiries %'
+      AND pg_get_viewdef(to_regclass('current_statements')) NOT LIKE '%''allow''%'
       AND NOT EXISTS (SELECT FROM members WHERE to_regclass(format('%I.expiries', shard)) IS NULL);
     IF NOT FOUND THEN
         RETURN;
@@ -16,6 +16,7 @@ BEGIN
         WHERE height <= @height@
           AND NOT EXISTS (SELECT FROM @shard@.spends s WHERE s.transaction_id = id AND s.height <= @height@)
           AND NOT EXISTS (SELECT FROM @shard@.expiries e WHERE e.asset_id = id AND e.expires_at <= now())
+          AND NOT EXISTS (SELECT FROM @shard@.transactions t WHERE t.id = statements.id AND t.metadata->'$cairn' ? 'allow')
     }}) merged;
     COMMENT ON VIEW current_statements IS 'The statements of all shards that are neither revoked, withdrawn nor expired.';
 EXCEPTION WHEN lock_not_available THEN

@@ -46,7 +46,7 @@ pub(crate) fn fetch(client: &Client, id: &TransactionId) -> Json {
     client.transaction(id).ok().and_then(|it| Json::parse(it.bytes()).ok()).unwrap_or_default()
 }
 
-/// The ids of the freezes and handovers among some statements. The list of statements has no terms.
+/// The ids of the statements that their terms give an effect, such as freezes. The list of statements has no terms.
 pub(crate) struct Numbered(BTreeSet<String>);
 
 impl Numbered {
@@ -55,20 +55,23 @@ impl Numbered {
         if !has_registers(client.library())? {
             return Ok(Self(BTreeSet::new()));
         }
-        let filter =
-            r#"exists metadata."$cairn".freeze.number or exists metadata."$cairn".custody.number"#;
+        let fields = ["freeze.number", "custody.number", "successor", "allow.amount"];
+        let filter = &fields.map(|it| format!(r#"exists metadata."$cairn".{it}"#)).join(" or ");
         let pages =
             client.library().pages::<Item>("/api/v2/statements", query.clone().filter(filter));
         let ids = pages.items().take(most).map(|it| it.map(|it| text(&json_of(&it)["id"])));
         ids.collect::<Result<_, _>>().map(Self).map_err(failure)
     }
 
-    /// Adds the term `freeze` or `custody` to such a statement, as an event has it. Returns false for any other.
+    /// Adds that term to such a statement, as an event has it. Returns false for any other.
     pub(crate) fn complete(&self, client: &Client, statement: &mut Json) -> bool {
         let id = text(&statement["id"]);
         let Some(id) = self.0.get(&id).and_then(|it| it.parse().ok()) else { return false };
         let terms = &fetch(client, &id)["metadata"]["$cairn"];
-        for name in ["freeze", "custody"].into_iter().filter(|it| !terms[*it].is_null()) {
+        for name in ["freeze", "custody", "successor", "allow"]
+            .into_iter()
+            .filter(|it| !terms[*it].is_null())
+        {
             statement.set(name, terms[name].clone());
         }
         true

@@ -52,8 +52,14 @@ pub(crate) fn amount(of: &Json, shares: &Json) -> String {
     scales::of(of).text(cell(shares))
 }
 
-/// The state of a freeze or a handover. It is not called in force, since a later one takes its place.
+/// What a statement with an effect is, such as a freeze. It is not called in force, since it ends in other ways.
 pub(crate) fn numbered(statement: &Json) -> Option<String> {
+    if !statement["successor"].is_null() {
+        return Some(format!("replacement by {}", key(&statement["successor"])));
+    }
+    if !statement["allow"].is_null() {
+        return Some("allowance: see cairn asset allowance list".to_owned());
+    }
     Deed::of(statement)
         .or_else(|| Deed::of_event(statement))
         .map(|it| it.described(names::all_short))

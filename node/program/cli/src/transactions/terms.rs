@@ -83,7 +83,17 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
                 format!("that key to transfer {limits}{}", price.unwrap_or_default())
             }),
         ),
-        ("allowance", allowance.map(|it| format!("{}, use {}", it.id, it.number))),
+        (
+            "allowance",
+            allowance.map(|it| {
+                format!(
+                    "{}, use {}, signed by {} in the owner's place",
+                    it.id,
+                    it.number,
+                    names::shown(&it.spender)
+                )
+            }),
+        ),
         ("declares", declared.map(str::to_owned)),
         ("motion", motion(transaction)),
     ];

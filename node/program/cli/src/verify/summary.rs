@@ -209,8 +209,25 @@ impl Content {
         rows
     }
 
-    /// Only its terms make a statement a freeze or a handover.
+    /// Only its terms make a statement a replacement, an allowance, a freeze or a handover.
     fn stated(&self, about: &str, by: &str) -> Row {
+        if let Some(successor) = self.terms.successor {
+            return ("replaced", format!("{about} by {successor}, which signs in its place"));
+        }
+        if let Some(allow) = &self.terms.allow {
+            let limits = format!(
+                "{} shares of asset {} until {}",
+                allow.amount,
+                allow.asset,
+                utc(allow.until)
+            );
+            return (
+                "allowed",
+                format!(
+                    "{about} to transfer {limits}, by {by}; a receipt does not show a later end"
+                ),
+            );
+        }
         match (&self.register.freeze, &self.register.custody) {
             (Some(Freeze { class, frozen, .. }), _) => (
                 if *frozen { "frozen" } else { "unfrozen" },
@@ -287,6 +304,12 @@ impl Content {
         let from = self.givers();
         // An output of several owners may need the signatures of only some.
         let by = signers(&from, owners.iter().all(|keys| keys.len() == 1));
+        let by = match &self.terms.allowance {
+            Some(used) => {
+                format!("{from}, for whom {} signed by allowance {}", used.spender, used.id)
+            }
+            None => by,
+        };
         let lock_of = |at| self.terms.lock.as_ref().filter(|it| it.output == at);
         // A receipt lacks the amounts of inputs, so with several givers nothing is known to be change.
         let is_kept = |(at, output): (u32, &Json)| {
