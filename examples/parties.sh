@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What the examples of diamonds and energy share. They play all parties, so one directory has all keys.
+# What the shell examples share. They play all parties, so one directory has all keys.
 
 # parties NAME...: makes NAME.key for each, and a profile in which the name stands for its address.
 parties() {

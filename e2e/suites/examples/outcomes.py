@@ -1,4 +1,4 @@
-"""Runs the examples of diamonds and energy, and checks what they leave in the ledger.
+"""Runs the examples of diamonds, energy and consignment, and checks what they leave in the ledger.
 
 Usage: GATEWAY=ADDRESS outcomes.py DIRECTORY GENESIS
 """
@@ -152,6 +152,29 @@ def admission() -> None:
     equal(found[-1]["items"][0]["amount"], "2.500")
 
 
+def consignment() -> None:
+    said = run(f"{EXAMPLES}/consignment/run.sh")
+    causes = ["has a price", "is revoked", "119.50 left", "KEY_REPLACED", "replacement"]
+    check_refusals(said, causes)
+    money = [balance(it, "chf")[0] for it in ("artist", "gallery", "collector")]
+    equal(money, [400_000 - 18_050, 100_000 + 18_050, 500_000])
+    sold = cairn("balance --owner collector --asset", "artwork/Harbour at Dawn")
+    equal(sold["own"], "1")
+    equal(key("artist-2"), key("artist"))
+    listed = run(
+        "cairn",
+        "--profile=profile.toml",
+        "--output=json",
+        "asset",
+        "allowance",
+        "list",
+        "--owner=artist",
+    )
+    found = [(it["status"], it["left"]) for it in map(json.loads, listed.splitlines())]
+    ended = [("used_up", "0"), ("revoked", "0"), ("key_replaced", "0")]
+    equal(found, [*ended, ("in_force", "1")])
+
+
 def new_directory(name: str) -> Path:
     directory = Path(sys.argv[1], name)
     directory.mkdir()
@@ -162,5 +185,7 @@ with contextlib.chdir(new_directory("diamonds")):
     diamonds(sys.argv[2])
 with contextlib.chdir(new_directory("energy")):
     energy()
+with contextlib.chdir(new_directory("consignment")):
+    consignment()
 recall()
 admission()
