@@ -100,7 +100,7 @@ class Lots(unittest.TestCase):
         cheese = api.post("splits", split)["parts"][0]["asset_id"]
 
         def certified(asset: str) -> Json:
-            return request(PORTS[0], "GET", f"/api/v2/assets/{asset}?certified=true").json["result"]
+            return json.loads(request(PORTS[0], "GET", f"/api/v2/assets/{asset}?certified=true").json["result"])
 
         # Validators of 0.4.0 must sign the same bytes.
         self.assertEqual((certified(first)["state"].get("recall"), certified(cheese)["status"]), (None, "in_force"))

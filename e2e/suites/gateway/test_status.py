@@ -154,7 +154,7 @@ class Status(Lots):
         self.api.post("retirements", {"asset": spelt, "from": "friend", "amount": "1"})
         self.assert_status(spelt, "withdrawn")
         self.assert_status(flour, "tainted")
-        self.assertEqual(self.v2(f"assets/{flour}?certified=true")["result"]["status"], "tainted")
+        self.assertEqual(json.loads(self.v2(f"assets/{flour}?certified=true")["result"])["status"], "tainted")
 
     def test_a_further_issue_clears_no_part(self) -> None:
         self.declared("oats", authority=AUTHORITY, reissuable=True)
