@@ -90,14 +90,17 @@ class Lots(unittest.TestCase):
         recall = act | {"asset": lot, "descendants": True}
         posing = act | {"asset": second, "reason": f"stolen [recall of {lot}]"}
 
-        self.assertEqual(api.post("unfreezes", recall)["changed_descendants"], 2)
+        api.post("unfreezes", act | {"asset": second})
         self.assertEqual(api.ask("POST", "freezes", posing).problem, (400, "FIELD_VALUE", "reason"))
-        self.assertEqual(api.post("freezes", recall)["changed_descendants"], 2)
-        api.post("classes", {"name": "milk", "administrator": "mill", "expires_field": "until"})
+        self.assertEqual(api.post("freezes", recall)["changed_descendants"], 1)
+        rules = {"expires_field": "until", "authority": {"account": "inspector", "may": ["freeze"]}}
+        api.post("classes", {"name": "milk", "administrator": "mill"} | rules)
         milk = api.create("mill", "2", **{"class": "milk", "data": {"until": "2020-01-01"}})
         parts = [{"data": {"until": "2999-01-01"}, "amount": "1"}]
         split = {"asset": milk, "from": "mill", "amount": "1", "parts": parts}
         cheese = api.post("splits", split)["parts"][0]["asset_id"]
+        for route in ("freezes", "unfreezes"):
+            self.assertEqual(api.post(route, recall | {"asset": milk})["changed_descendants"], 1)
 
         def certified(asset: str) -> Json:
             return json.loads(request(PORTS[0], "GET", f"/api/v2/assets/{asset}?certified=true").json["result"])
