@@ -196,11 +196,11 @@ class Holds(Case):
         self.assert_balances("100.00", "100.00")
 
     def test_a_part_and_the_authority_at_once_return_exactly_the_payment(self) -> None:
-        for delay_s in (0, 0.01, 0.02, 0.04):
+        for delay_ms in range(0, 60, 4):
             paid = self.pay("10")
             with ThreadPoolExecutor(1) as pool:
                 reversal = pool.submit(self.command, "bank", "asset", "reverse", paid)
-                time.sleep(delay_s)
+                time.sleep(delay_ms / 1000)
                 self.refund(paid, amount="4")
                 reversal.result()
             self.assert_balances("100.00", "100.00")
