@@ -325,7 +325,7 @@ impl Effect {
         let link = |text: &str| html! { a href={ "/explorer/transactions/" (id) } { (text) } };
         let is_new = self.step.id == *id;
         let shares = |asset, amount: u64| -> Result<Markup, ApiError> {
-            let amount = layout::amount(reader.decimals(&asset)?, &amount);
+            let amount = layout::amount(reader.decimals(&asset)?, amount);
             Ok(html! { (amount) "\u{a0}× " (reader.subject(&Subject::Asset(asset))?) })
         };
         Ok(html! {
