@@ -11,7 +11,7 @@ use std::{
 
 use cairn_client::{
     Client, Height, Parsed, PublicKey, Query, ReaderKeys,
-    api::accounts::{AccountStatement, Movement},
+    api::accounts::{AccountStatement, Movement, MovementKind},
 };
 
 use super::{
@@ -50,6 +50,8 @@ pub(super) struct Builder<'a> {
 struct Line {
     movement: Movement,
     row: Row,
+    /// Whether its reference is sealed, or its amount may have several parts.
+    needs_transaction: bool,
 }
 
 /// A page of such lines.
@@ -229,21 +231,17 @@ impl<'a> Builder<'a> {
                 is_sealed,
             };
             row.counterparties.sort_unstable();
-            items.push(Line { movement: entry.movement, row });
+            let is_mixed = entry.movement.kind == MovementKind::Sent
+                && (entry.movement.retired > 0 || entry.moved.is_some());
+            let needs_transaction = is_sealed || is_mixed || row.counterparties.len() > 1;
+            items.push(Line { movement: entry.movement, row, needs_transaction });
         }
         Lines { items, next: page.next_cursor }
     }
 
-    /// Only a sealed reference and several counterparties need the transaction.
     fn add_lines(&self, shard: usize, lines: Vec<(&Account, Line)>) -> Result<()> {
-        let needs_transaction = |line: &Line| {
-            let Line { row, movement } = line;
-            row.is_sealed
-                || row.counterparties.len() > 1
-                || movement.retired > 0 && !row.counterparties.is_empty()
-        };
         for lines in lines.chunks(TRANSACTIONS_MAX) {
-            let needed = lines.iter().filter(|(_, line)| needs_transaction(line));
+            let needed = lines.iter().filter(|(_, line)| line.needs_transaction);
             let ids = Vec::from_iter(needed.map(|(_, line)| line.row.transaction));
             let found = transactions(self.client(shard), &ids)?;
             let readers = Vec::from_iter(found.values().flat_map(readers_in));
@@ -253,7 +251,7 @@ impl<'a> Builder<'a> {
                 if line.movement.home.is_some() {
                     row.asset = self.service.ledger.id_at_home(&row.asset)?;
                 }
-                let rows = match found.get(&row.transaction).filter(|_| needs_transaction(line)) {
+                let rows = match found.get(&row.transaction).filter(|_| line.needs_transaction) {
                     Some(transaction) => {
                         self.open_reference(&mut row, transaction, &names);
                         split(row, &line.movement, transaction)

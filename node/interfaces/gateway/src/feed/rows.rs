@@ -91,7 +91,7 @@ pub(super) fn split(mut row: Row, movement: &Movement, transaction: &Parsed) -> 
     let signers = || transaction.inputs().iter().flat_map(|it| it.owners_before.iter().copied());
     if !movement.counterparties_complete {
         let mut all = BTreeSet::from_iter(row.counterparties);
-        if row.net.own > 0 {
+        if row.net.own >= 0 && row.net.joint >= 0 {
             all.extend(signers())
         } else {
             all.extend(receivers(transaction))
