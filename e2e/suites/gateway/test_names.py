@@ -277,6 +277,24 @@ class RestrictedLedger(WithLedger):
         restarted.post("accounts", {"names": ["ann"]})
         self.assertEqual(names(restarted), ["ann"])
 
+    def test_no_broken_event_is_quoted_after_an_erasure_by_election(self) -> None:
+        api = self.serve(configure(self.stack))
+        path, event = "events?issuer=office&id_fields=seq", '{"seq": 1, "user": "SECRET"}'
+
+        def committed() -> str:
+            height = request(PORT, "GET", "/api/v2/status?current=true").json["height"]
+            rows = request(PORT, "GET", f"/api/v2/transactions?min_height={height}&limit=1000").json["items"]
+            return "".join(request(PORT, "GET", f"/api/v2/transactions/{it['id']}").text for it in rows)
+
+        self.assertEqual(api.ask("POST", path, f"{event}\nQUOTED").json["failed"], 1)
+        self.assertIn("QUOTED", committed())
+        [row] = request(PORT, "GET", "/api/v2/assets?filter=data.seq%3D1").json["items"]
+        member = f"--key={self.ledger.folder}/members/validator-0.key"
+        self.cairn("erase", row["id"], "--vote", "--yes", member)
+        until("the election has erased it", lambda: "SECRET" not in committed())
+        self.assertEqual(api.ask("POST", path, event[:-1]).json["failed"], 1)
+        self.assertNotIn("SECRET", committed())
+
     def test_a_closed_class_stops_no_write(self) -> None:
         api = self.serve(configure(self.stack))
         asset = api.create("treasury", "100")

@@ -1,5 +1,6 @@
 //! The ledger of a gateway, which may have shards. Handlers name an asset by the id that it has at its home.
 
+mod elected_erasures;
 mod shard_check;
 
 use std::{
@@ -17,7 +18,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::oneshot;
 
 pub(crate) use self::shard_check::NEEDS_LIST;
-use self::shard_check::ShardCheck;
+use self::{elected_erasures::ElectedErasures, shard_check::ShardCheck};
 use crate::{rejection::Rejection, threads::Threads};
 
 #[derive(Debug)]
@@ -26,6 +27,8 @@ pub(crate) struct Ledger {
     shards: Option<Shards>,
     /// For each shard, whether it has failed to give its current height when it was last asked.
     is_down: Vec<AtomicBool>,
+    /// One for each shard.
+    elected_erasures: Vec<ElectedErasures>,
     pub(crate) shard_check: ShardCheck,
 }
 
@@ -38,6 +41,7 @@ impl Ledger {
             first: shards.as_ref().map_or(client, |shards| shards.first().clone()),
             shards,
             is_down: (0..count).map(|_| AtomicBool::new(false)).collect(),
+            elected_erasures: (0..count).map(|_| ElectedErasures::default()).collect(),
             shard_check: ShardCheck::default(),
         }
     }
@@ -69,6 +73,16 @@ impl Ledger {
             cause = Some(shard.check_writable().err().filter(Error::needs_upgrade)?);
         }
         cause.map(Rejection::from)
+    }
+
+    /// Whether the members of any shard may have erased something by election.
+    pub(crate) fn may_have_elected_erasure(&self) -> Result<bool> {
+        for (shard, erasures) in self.all().iter().zip(&self.elected_erasures) {
+            if erasures.may_exist(shard)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The shard that has the classes, the reader keys and the attestations about keys.

@@ -130,6 +130,9 @@ impl<'a, 'call> Writer<'a, 'call> {
             demands.class = Some(class);
             demands.least_data = least_data;
         }
+        if !is_erasable && stand_ins.iter().any(|named| named.is_unidentified) {
+            is_erasable = self.call.ledger.may_have_elected_erasure()?;
+        }
         for part in stand_ins.chunks(STAND_INS_AT_ONCE) {
             let mut open = Vec::from_iter(part);
             for form in [Form::Whole, Form::WithoutFields] {
