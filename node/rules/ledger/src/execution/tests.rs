@@ -293,7 +293,7 @@ fn a_transaction_ordered_before_the_one_it_spends_is_refused() {
 #[test]
 fn refused_candidates_are_recorded_and_change_nothing() {
     let refusal = Refusal::Duplicate(TransactionId([4; 32]));
-    let bytes = Arc::from(&b"{"[..]);
+    let bytes = create(&key(2), &[1], 0);
     let claimed_id = None;
     let turned_away = Candidate::Refused { bytes, claimed_id, refusal: refusal.clone() };
     let (id, made) = candidate(create(&key(1), &[1], 0));
