@@ -99,7 +99,7 @@ impl Debt {
     }
 
     /// The key that a transfer of this amount with the term `reverses` takes.
-    pub(crate) fn reversal_key(&self, amount: u64) -> OutputReference {
+    pub fn reversal_key(&self, amount: u64) -> OutputReference {
         self.key(b"cairn/reversal/1", amount)
     }
 

@@ -272,13 +272,14 @@ impl Checker<'_, '_> {
     }
 
     /// The checks that another member of its group can satisfy: by paying a price, by releasing a unique value, or as a
-    /// receiver who signs.
+    /// receiver who signs. Another member can also contradict a reversal.
     fn check_with_members(
         &mut self,
         view: &View,
         transaction: &Parsed,
         members: &[&Parsed],
     ) -> Result<(), Refusal> {
+        refunds::check_no_refund_among(transaction, members)?;
         self.check_price(view, transaction, members)?;
         self.check_other_records(view, transaction, members)?;
         self.check_receivers(view, transaction, members)

@@ -12,6 +12,8 @@ use cairn_ledger::{
 
 use crate::{Query, StoreError, unreadable};
 
+const REPAYS: &str = "metadata.$cairn.repays";
+
 impl Query {
     /// The refunds of a payment by one receiver, at `as_of`. `None` if that key has received nothing in it.
     pub fn refunds(
@@ -39,8 +41,8 @@ impl Query {
         let transaction = self.parse_at(place)?;
         let Some(refund) = refund_in(&transaction) else { return Ok(None) };
         match self.fits_payment(&transaction, &refund) {
-            Ok(true) | Err(StoreError::Pruned { .. }) => Ok(Some(refund.payment)),
-            Ok(false) => Ok(None),
+            Ok(Ok(())) | Err(StoreError::Pruned { .. }) => Ok(Some(refund.payment)),
+            Ok(Err(_)) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -48,23 +50,37 @@ impl Query {
     pub(crate) fn check_refund(&self, transaction: &Parsed) -> Result<(), Refusal> {
         let Some(refund) = refund_in(transaction) else { return Ok(()) };
         let why = match self.fits_payment(transaction, &refund) {
-            Ok(true) => return Ok(()),
-            Ok(false) => {
-                "must name a payment in which the owner of the first output has paid this sender at least `limit` of this asset"
-            }
+            Ok(verdict) => return verdict,
             Err(StoreError::Pruned { .. }) => {
                 "names a payment that this validator has pruned: pay back by a transfer"
             }
             Err(_) => "names a payment that this validator cannot read now",
         };
-        Err(Rule::RefundPayment.at("metadata.$cairn.repays", why))
+        Err(Rule::RefundPayment.at(REPAYS, why))
     }
 
-    fn fits_payment(&self, transaction: &Parsed, refund: &Refund) -> Result<bool, StoreError> {
+    fn fits_payment(
+        &self,
+        transaction: &Parsed,
+        refund: &Refund,
+    ) -> Result<Result<(), Refusal>, StoreError> {
         let stated = Debt::repaid_by(transaction, refund.payment);
-        let [receiver] = stated.receivers[..] else { return Ok(false) };
-        let real = self.debt(refund.payment, receiver, self.height())?;
-        Ok(real.is_some_and(|(debt, paid)| debt == stated && refund.limit <= paid))
+        let real = match stated.receivers[..] {
+            [receiver] => self.debt(refund.payment, receiver, self.height())?,
+            _ => None,
+        };
+        let Some((_, paid)) = real.filter(|(debt, paid)| *debt == stated && refund.limit <= *paid)
+        else {
+            let why = "must name a payment in which the owner of the first output has paid this sender at least `limit` of this asset";
+            return Ok(Err(Rule::RefundPayment.at(REPAYS, why)));
+        };
+        // The rules find only a reversal of exactly `limit`.
+        let key = stated.reversal_key(paid);
+        let Some(reversal) = self.in_registry(|registry, view| registry.get(view, key))? else {
+            return Ok(Ok(()));
+        };
+        let why = format_args!("names a payment that transaction {reversal} has paid back");
+        Ok(Err(Rule::ReversalDone.at(REPAYS, why)))
     }
 
     /// The debt of a receiver, and the shares that it has got.

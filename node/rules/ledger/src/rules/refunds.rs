@@ -12,6 +12,26 @@ use crate::{
 const REPAYS: &str = "metadata.$cairn.repays";
 const REVERSES: &str = "metadata.$cairn.reverses";
 
+/// A reversal and a refund of one debt take different entries, and no member sees those of another.
+pub(super) fn check_no_refund_among(
+    transaction: &Parsed,
+    members: &[&Parsed],
+) -> Result<(), Refusal> {
+    let Some(payment) = transaction.register_terms().and_then(|it| it.reverses) else {
+        return Ok(());
+    };
+    let debt = Debt::repaid_by(transaction, payment);
+    for (index, member) in members.iter().enumerate() {
+        if let Some(refund) = member.register_terms().and_then(|it| it.repays)
+            && Debt::repaid_by(member, refund.payment) == debt
+        {
+            let why = format_args!("names a payment that member {index} pays back too");
+            return Err(Rule::GroupConflict.at(REVERSES, why));
+        }
+    }
+    Ok(())
+}
+
 impl Checker<'_, '_> {
     /// These checks come before those of the inputs, so that the loser of a race chooses no new inputs.
     pub(super) fn check_repayment(

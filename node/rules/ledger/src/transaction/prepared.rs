@@ -7,7 +7,7 @@
 //! The *details* of a condition are its JSON form, as in `condition.details` of an output. The *payer* is the key to
 //! which an idempotency key belongs. The rules demand its signature even where a threshold is reached without it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     build,
@@ -58,6 +58,11 @@ pub enum PreparedError {
         "these are different transactions; tools that reformat JSON can change numbers, such as 1.0 to 1"
     )]
     Different,
+    /// Two other keys have signed in the place of one address, and at most one of them may.
+    #[error(
+        "the copies have signatures for {0} by two other keys: leave out the copy that its present signer has not signed"
+    )]
+    Signers(PublicKey),
 }
 
 /// A transaction that lacks signatures.
@@ -118,8 +123,9 @@ impl Prepared {
         Canonical::new(&self.to_value()).hash().signing.body_hash()
     }
 
-    /// Signs every input whose condition names one of these keys. Returns how many signatures it has added. If an
-    /// external signer fails, it returns 0 and keeps the signatures made before; [`Self::try_sign`] returns the error.
+    /// Signs every input whose condition names one of these keys, also where another signer has signed. Returns how many
+    /// signatures are new. If an external signer fails, it returns 0 and keeps the signatures made before;
+    /// [`Self::try_sign`] returns the error.
     pub fn sign(&mut self, keys: &[&SigningKey]) -> usize {
         self.try_sign(keys).unwrap_or(0)
     }
@@ -132,7 +138,8 @@ impl Prepared {
             let owners = input.condition.keys();
             for key in keys.iter().filter(|key| owners.contains(&key.public())) {
                 let signature = KeySignature::by(*key, &message, |bytes| key.try_sign(bytes))?;
-                if input.signatures.insert(key.public(), signature).is_none() {
+                let earlier = input.signatures.insert(key.public(), signature);
+                if earlier.is_none_or(|earlier| earlier.proxy != signature.proxy) {
                     added += 1;
                 }
             }
@@ -140,10 +147,10 @@ impl Prepared {
         Ok(added)
     }
 
-    /// Adds the signatures of another copy.
+    /// Adds the signatures of another copy. Anybody can sign in the place of an address, so its own signature stays.
     ///
     /// # Errors
-    /// When it is another transaction.
+    /// When it is another transaction, or two other keys have signed for one address.
     pub fn combine(&mut self, other: Self) -> Result<(), PreparedError> {
         // The texts are compared by their canonical hash, because a tool may have written `0.00005` as `5e-05`. The
         // signatures are the same for both.
@@ -157,10 +164,35 @@ impl Prepared {
         if hash(self) != hash(&other) || !has_same_conditions {
             return Err(PreparedError::Different);
         }
-        for (own, other) in self.inputs.iter_mut().zip(other.inputs) {
-            own.signatures.extend(other.signatures);
+        let mut inputs = self.inputs.clone();
+        for (own, other) in inputs.iter_mut().zip(other.inputs) {
+            for (address, signature) in other.signatures {
+                let kept = own.signatures.entry(address).or_insert(signature);
+                match (kept.proxy, signature.proxy) {
+                    (Some(a), Some(b)) if a != b => return Err(PreparedError::Signers(address)),
+                    (None, Some(_)) => {}
+                    _ => *kept = signature,
+                }
+            }
         }
+        self.inputs = inputs;
         Ok(())
+    }
+
+    /// Each address with a signature, and the key that has made it. Only the ledger knows whether that key may sign for
+    /// it, so [`Self::missing`] counts them all.
+    pub fn signers(&self) -> BTreeSet<(PublicKey, PublicKey)> {
+        let signatures = self.inputs.iter().flat_map(|input| &input.signatures);
+        signatures.map(|(address, it)| (*address, it.proxy.unwrap_or(*address))).collect()
+    }
+
+    /// Removes the signatures that `signer` has made for `address`.
+    pub fn remove_signatures(&mut self, address: PublicKey, signer: PublicKey) {
+        for input in &mut self.inputs {
+            input
+                .signatures
+                .retain(|key, it| (*key, it.proxy.unwrap_or(*key)) != (address, signer));
+        }
     }
 
     /// How many signatures the first unfinished input lacks at least, and the keys that can still sign it.
@@ -426,6 +458,27 @@ mod tests {
         first.combine(Prepared::read(respelled.as_bytes()).unwrap()).unwrap();
         assert_eq!(first.signed().unwrap(), signed);
         assert_eq!(first.combine(prepared(6)), Err(PreparedError::Different));
+    }
+
+    #[test]
+    fn the_signature_of_another_key_displaces_none() {
+        let alice = key(1).public();
+        let signed_by = |seed| {
+            let mut signed = prepared(5);
+            signed.sign(&[&key(seed).signing_for(alice)]);
+            signed
+        };
+        for (first, second) in [(1, 8), (8, 1)] {
+            let mut combined = signed_by(first);
+            combined.combine(signed_by(second)).unwrap();
+            assert_eq!(combined, signed_by(1));
+        }
+        let mut other = signed_by(8);
+        assert_eq!(other.combine(signed_by(9)), Err(PreparedError::Signers(alice)));
+        assert_eq!(other.signers(), BTreeSet::from([(alice, key(8).public())]));
+        assert_eq!((other.sign(&[&key(1)]), &other.signers()), (2, &signed_by(1).signers()));
+        other.remove_signatures(alice, alice);
+        assert_eq!(other, prepared(5));
     }
 
     #[test]

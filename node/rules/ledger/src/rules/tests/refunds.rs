@@ -1,7 +1,9 @@
 //! The refunds of a payment. `node/tests/sim/refunds.rs` mixes them at random.
 
 use super::{
-    registers::{AUTHORITY, Version, authority, expect_steps_on, merged, pay, send, terms},
+    registers::{
+        AUTHORITY, Version, authority, expect_steps_on, group_of, merged, pay, send, terms,
+    },
     *,
 };
 use crate::{federation::Federation, protocol::Protocol};
@@ -86,6 +88,31 @@ fn a_refund_and_a_reversal_exclude_each_other() {
     let reversal = sale.back(AUTHORITY, 3, 10, json!({"reverses": id(&sale.payment)}));
     sale.expect(upgraded_to::<7>, &[(&refund, "ok"), (&reversal, "REVERSAL_DONE")]);
     sale.expect(upgraded_to::<7>, &[(&reversal, "ok"), (&refund, "REVERSAL_DONE")]);
+}
+
+#[test]
+fn a_group_pays_a_payment_back_once() {
+    let sale = Sale::new();
+    let member = |output, amount, more| {
+        let more = merged(more, json!({"until": 9_000_000_000_000_u64}));
+        let mut outputs = vec![to(PAYER, amount), to(SHOP, 10 - amount)];
+        outputs.retain(|output| output.amount > 0);
+        pay(SHOP, (&sale.points, &sale.points, output), terms(more), &outputs)
+    };
+    let reversal = |output| member(output, 10, json!({"reverses": id(&sale.payment)}));
+    let refund = |output, number, total| member(output, 4, sale.term(number, total));
+    for (members, codes) in [
+        ([reversal(2), refund(3, 1, 4)], ["GROUP_CONFLICT", "GROUP_REFUSED"]),
+        ([refund(2, 1, 4), reversal(3)], ["GROUP_REFUSED", "GROUP_CONFLICT"]),
+        ([reversal(2), reversal(3)], ["GROUP_REFUSED", "GROUP_CONFLICT"]),
+        ([refund(2, 1, 4), refund(3, 1, 4)], ["GROUP_REFUSED", "GROUP_CONFLICT"]),
+        ([refund(2, 1, 4), refund(3, 2, 8)], ["GROUP_REFUSED", "REFUND_STALE"]),
+        ([refund(2, 1, 4), member(3, 10, json!({}))], ["ok", "ok"]),
+    ] {
+        let group = group_of(&members, &[SHOP]);
+        let before = [(&sale.class, "ok"), (&sale.points, "ok"), (&sale.payment, "ok")];
+        expect_steps_on(upgraded_to::<7>, &[&before, &Vec::from_iter(group.iter().zip(codes))]);
+    }
 }
 
 #[test]
