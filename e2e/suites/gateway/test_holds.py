@@ -281,14 +281,15 @@ class Pruned(Case):
 
     def test_holds_end_and_refunds_repeat_after_pruning(self) -> None:
         whole, in_parts, captured, cancelled = self.pay("10"), self.pay("10"), self.hold(), self.hold()
-        first = [self.refund(whole).json, self.refund(in_parts, "part", amount="4").json]
+        first = [self.refund(whole, "whole").json, self.refund(in_parts, "part", amount="4").json]
         self.prune()
-        again = [self.refund(whole).json, self.refund(in_parts, "part", amount="4").json]
+        again = [self.refund(whole, "whole").json, self.refund(in_parts, "part", amount="4").json]
         for before, after in zip(first, again, strict=True):
             self.assertEqual(before | after, before | {"pruned": True})
             self.assertLessEqual({"transaction_id", "height"}, after.keys())
         for more in ({}, {"amount": "1"}):
             self.assertEqual(self.refund(in_parts, **more).problem, (410, "PRUNED", "transaction_id"))
+        self.assertEqual(self.refund(whole, "another key").problem, (410, "PRUNED", "transaction_id"))
         self.assertEqual(self.api.get(f"holds/{captured}?account=shop")["state"], "open")
         for path in (f"holds/{captured}/capture", f"holds/{cancelled}/cancel"):
             ended = self.api.post(path, {"by": "shop"}, path)

@@ -134,7 +134,7 @@ impl<'a> Payment<'a> {
             Err(error) if error.is_pruned() => match self.repayments()?[..] {
                 [whole] if is_for_everything(&call.body) => Ok(Found::Reversal(whole)),
                 _ => {
-                    let why = "is pruned, or a transaction that shows its payer or its refunds: pay back by a transfer";
+                    let why = "is pruned, or a transaction that shows its payer or its refunds. It may be refunded already: look in your books before you pay back by a transfer";
                     Err(Rejection::at(PAYMENT, ErrorCode::Pruned, why))
                 }
             },
