@@ -118,8 +118,9 @@ fn evidence<T>(
 
 /// The committed transactions that have notices, with their indexes. An escape can hide the name of a term.
 fn stating(block: &Block) -> Vec<(u32, Parsed)> {
-    let has_term =
-        |text: &str| ["\"move\"", "\"declares\"", "\\u00"].iter().any(|it| text.contains(it));
+    let has_term = |text: &str| {
+        ["\"move\"", "\"declares\"", "\"successor\"", "\\u00"].iter().any(|it| text.contains(it))
+    };
     (0..)
         .zip(block.body.iter().zip(&block.outcomes))
         .filter(|(_, (it, outcome))| {
