@@ -11,6 +11,7 @@ use cairn_client::{
     },
 };
 
+use super::index::Index;
 use crate::rejection::{LEDGER_UNAVAILABLE, Rejection};
 
 /// So many transactions are in memory together.
@@ -87,9 +88,10 @@ pub(super) fn founders(shard: &Client) -> Result<usize, Rejection> {
 }
 
 /// Reads one page of the blocks after a height, and no block above `last`. Returns the height of its last block, and
-/// every key whose balance they may change.
+/// every account of the index whose balance they may change, among other keys.
 pub(super) fn keys_after(
     shard: &Client,
+    index: &Index,
     founders: usize,
     after: u64,
     last: u64,
@@ -100,6 +102,7 @@ pub(super) fn keys_after(
     let mut height = after;
     let mut keys = BTreeSet::new();
     let mut makers = BTreeSet::new();
+    let mut read = BTreeSet::new();
     for bytes in FeedPage::decode(&answer.body).map_err(|_| malformed())?.blocks {
         let block = Block::decode(bytes, founders).map_err(|_| malformed())?;
         height += 1;
@@ -108,11 +111,14 @@ pub(super) fn keys_after(
         }
         for (text, outcome) in block.body.into_iter().zip(block.outcomes) {
             if outcome == Outcome::Committed {
-                add_keys(&parse_stored(text).map_err(|_| malformed())?, &mut keys, &mut makers);
+                let transaction = parse_stored(text).map_err(|_| malformed())?;
+                let may_end_hold = index.had_hold(transaction.asset())?;
+                add_keys(&transaction, may_end_hold, &mut keys, &mut makers);
+                read.insert(transaction.id());
             }
         }
     }
-    for ids in Vec::from_iter(makers).chunks(TRANSACTIONS_MAX) {
+    for ids in Vec::from_iter(makers.difference(&read).copied()).chunks(TRANSACTIONS_MAX) {
         keys.extend(transactions(shard, ids)?.values().flat_map(receivers));
     }
     if height == after { Err(unusable("withholds blocks")) } else { Ok((height, keys)) }
@@ -141,8 +147,10 @@ pub(super) fn receivers(transaction: &Parsed) -> impl Iterator<Item = PublicKey>
 }
 
 /// An input names only its signers. So for a hold, a joint output and an act, the owners are in the output's maker.
+/// Nothing in an input tells the end of a hold from a plain payment.
 fn add_keys(
     transaction: &Parsed,
+    may_end_hold: bool,
     keys: &mut BTreeSet<PublicKey>,
     makers: &mut BTreeSet<TransactionId>,
 ) {
@@ -153,7 +161,7 @@ fn add_keys(
         keys.extend(&input.owners_before);
         let is_simple =
             matches!(&input.owners_before[..], [key] if input.fulfils == Fingerprint::of_key(key));
-        if is_for_others || !is_simple {
+        if may_end_hold || is_for_others || !is_simple {
             makers.extend(input.spends.map(|spent| spent.transaction));
         }
     }

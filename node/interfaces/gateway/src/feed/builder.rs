@@ -148,8 +148,13 @@ impl<'a> Builder<'a> {
         }
         while self.followed[shard] < last {
             let after = self.followed[shard];
-            let (height, keys) =
-                blocks::keys_after(self.client(shard), self.founders[shard], after, last)?;
+            let (height, keys) = blocks::keys_after(
+                self.client(shard),
+                &self.index,
+                self.founders[shard],
+                after,
+                last,
+            )?;
             let own = keys.iter().filter_map(|key| self.index.account(key).transpose());
             self.copy_statements(shard, &own.collect::<Result<Vec<_>>>()?, after, height)?;
             self.followed[shard] = height;
@@ -248,6 +253,9 @@ impl<'a> Builder<'a> {
             let names = self.service.directory.own_names(self.service, readers)?;
             for (account, line) in lines {
                 let mut row = line.row.clone();
+                if row.net.escrow_in != 0 || row.net.escrow_out != 0 {
+                    self.index.note_hold(row.asset)?;
+                }
                 if line.movement.home.is_some() {
                     row.asset = self.service.ledger.id_at_home(&row.asset)?;
                 }

@@ -8,6 +8,7 @@
 //! | `ACCOUNT`: key | the account |
 //! | `NAMED`: height, beginning of the key | the key |
 //! | `ENTRY`: the transaction that keeps its name | the key |
+//! | `HELD`: an asset, by its id on a shard, of which an account was party to a hold | `null` |
 //!
 //! A *scope* is a name or one of its prefixes, and a *facet* is what a filter asks for. Both are hashed with a salt that
 //! is only in memory, so the files alone cannot confirm a guess of a name or a reference.
@@ -49,6 +50,7 @@ const REFERENCED: &[u8] = b"t";
 const ACCOUNT: &[u8] = b"a";
 const NAMED: &[u8] = b"n";
 const ENTRY: &[u8] = b"e";
+const HELD: &[u8] = b"h";
 
 type Result<T> = std::result::Result<T, Rejection>;
 
@@ -159,6 +161,14 @@ impl Index {
             self.account(&self.decode(&entry.value().map_err(|it| self.fail(it))?)?)
         };
         entries.into_iter().flatten().filter_map(move |entry| account(entry).transpose())
+    }
+
+    pub(super) fn note_hold(&self, asset: TransactionId) -> Result<()> {
+        self.put([HELD, &asset.0].concat(), &())
+    }
+
+    pub(super) fn had_hold(&self, asset: TransactionId) -> Result<bool> {
+        Ok(self.get::<()>(&[HELD, &asset.0].concat())?.is_some())
     }
 
     pub(super) fn row(&self, shard: u8, position: Position) -> Result<Option<Row>> {
