@@ -162,7 +162,7 @@ class Secrets(unittest.TestCase):
         self.api.open("kept")
         for name in ("kept", "unused"):
             key = self.export(name)
-            taken = run("key", "replace", f"--key={key}", f"--out={key}.new", "--yes", f"--url={self.ledger.urls}")
+            taken = run("key", "replace", f"--key={key}", f"--successor={key}.new", f"--url={self.ledger.urls}")
             self.assertEqual(taken.returncode, 0, taken.stderr)
         change = add_secret(self.config, *self.replicas)
         refusal = self.api.ask("POST", "secret-changes", {"fingerprint": "0" * 16})
