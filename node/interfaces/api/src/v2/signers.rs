@@ -9,9 +9,9 @@ use cairn_api_types::{
 };
 use cairn_base::clock;
 use cairn_ledger::{
-    ids::{Height, PublicKey, TransactionId},
+    ids::{Height, TransactionId},
     limits::SUCCESSORS_MAX,
-    signers::{replacement_key, successor_key},
+    signers::replacement_key,
 };
 use cairn_query::{Query, StoreError};
 use cairn_search::{Filter, Row, Selection};
@@ -60,10 +60,10 @@ async fn get_signer(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, Ap
         let mut successors = Vec::new();
         let mut signer = address;
         while successors.len() <= SUCCESSORS_MAX
-            && let Some(successor) = query.entry(successor_key(&signer), height)?
             && let Some(id) = query.entry(replacement_key(&signer), height)?
+            && let Some(successor) = query.in_registry(|it, view| it.successor(view, &signer))?
         {
-            signer = PublicKey(successor.0);
+            signer = successor;
             successors.push((signer, id));
         }
         Ok(PresentSigner::new(address, successors, height))
