@@ -85,6 +85,8 @@ def in_terms_of_flags(step: Step) -> Step:
         step["receiver"] = with_addresses(step["receiver"])
     if step["do"] == "freeze" and "owner" in step:
         step["owner"] = with_addresses(step["owner"])
+    elif step["do"] == "freeze":
+        step["no_descendants"] = True
     if step["do"] in ("claim", "move", "reassign", "withdraw"):
         step.setdefault("amount", "all")
     if step["do"] in ("issue", "escrow", "split") and "to" in step:

@@ -94,7 +94,7 @@ class Lots(unittest.TestCase):
         self.assertEqual(api.ask("POST", "freezes", posing).problem, (400, "FIELD_VALUE", "reason"))
         self.assertEqual(api.post("freezes", recall)["changed_descendants"], 1)
         rules = {"expires_field": "until", "authority": {"account": "inspector", "may": ["freeze"]}}
-        api.post("classes", {"name": "milk", "administrator": "mill"} | rules)
+        api.post("classes", {"name": "milk", "administrator": "agency", "issuers": ["mill"]} | rules)
         milk = api.create("mill", "2", **{"class": "milk", "data": {"until": "2020-01-01"}})
         parts = [{"data": {"until": "2999-01-01"}, "amount": "1"}]
         split = {"asset": milk, "from": "mill", "amount": "1", "parts": parts}
