@@ -65,6 +65,27 @@ def test_a_successor_signs_for_its_address(tmp_path):
     assert (signed.signing_keys(), signed.signers()) == ({it["address"]: it["signer"]}, set())
 
 
+class Stranger:
+    """A new key that signs in Alice's place."""
+
+    public, former = ALICE, ()
+
+    def __init__(self):
+        key = SigningKey.generate()
+        self.signer, self.sign = key.public, key.sign
+
+
+def test_the_signature_of_another_key_displaces_none():
+    def by(key):
+        return Prepared.create(None, None, [(ALICE, 1)], [ALICE]).sign(key)
+
+    [alice] = [key for key in KEYS.values() if key.public == ALICE]
+    found = [by(alice).combine(by(Stranger())), by(Stranger()).combine(by(alice)), by(Stranger()).sign(alice)]
+    assert [it.signed() for it in found] == 3 * [by(alice).signed()]
+    with pytest.raises(ValueError, match="two other keys"):
+        by(Stranger()).combine(by(Stranger()))
+
+
 @pytest.mark.parametrize("it", VECTORS["groups"], ids=lambda it: it["name"])
 def test_a_group_binds_its_members(it):
     first, second = map(KEYS.get, it["signers"])

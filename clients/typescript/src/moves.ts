@@ -1,6 +1,6 @@
 // Moves shares to a linked ledger: locks them, and waits until the validators have carried them.
 import { bytesToHex } from '@noble/hashes/utils.js'
-import { allOf, type Condition } from './conditions.js'
+import { allOf, type Condition, keysOf } from './conditions.js'
 import type { WriteOptions } from './create.js'
 import { hasCode, InvalidAnswer, MoveError, PaymentError, unlessAbsent } from './errors.js'
 import { keyBytes, type PublicKey } from './keys.js'
@@ -10,6 +10,7 @@ import { Payment, type Transfer } from './payment.js'
 import { agreed, type Reads } from './reads.js'
 import type { Sent } from './sending.js'
 import { checkFreezesOver } from './shard-freezes.js'
+import { checkNotReplaced } from './successors.js'
 import { type MoveTerm, randomSalt, type Tally } from './terms.js'
 import { outputOf } from './transaction.js'
 import { sleep } from './waiting.js'
@@ -69,6 +70,7 @@ export async function lock(
   const read = async (at: Reads) => (await link(at, toLedger)).link
   const found = await agreed(client, `the link ${toLedger}`, read, (it) => it.chain)
   const { name, chain, cap } = found
+  if (!found.shard) await checkNotReplaced(client, keysOf(transfer.to))
   const term = {
     to: chain,
     output: 0,

@@ -82,11 +82,19 @@ export class Prepared {
     return this
   }
 
-  /** Adds the signatures of another copy. */
+  /** Adds the signatures of another copy. Anybody can sign for an address, so its own signature stays. */
   combine(other: Prepared): this {
     if (other.bodyHash !== this.bodyHash) throw new InvalidAnswer('these are different transactions')
-    for (const [at, { signatures }] of other.#inputs.entries()) {
-      for (const [key, signature] of signatures) this.#inputs[at]?.signatures.set(key, signature)
+    for (const [at, { signatures }] of this.#inputs.entries()) {
+      for (const [key, signature] of other.#inputs[at]?.signatures ?? []) {
+        // Another signer's key follows the 64 bytes of its signature.
+        const [kept, added] = [signatures.get(key) ?? signature, signature].map((it) => it.slice(64).join())
+        if (kept && added && kept !== added) {
+          const remedy = 'leave out the copy that its present signer has not signed'
+          throw new InvalidAnswer(`the copies have signatures for ${key} by two other keys: ${remedy}`)
+        }
+        if (kept || !added) signatures.set(key, signature)
+      }
     }
     return this
   }

@@ -5,8 +5,8 @@ import { route } from './http.js'
 import { canonical } from './json.js'
 import { bareKey, keyBytes, type PublicKey } from './keys.js'
 import type { ReaderKeys } from './reader-keys.js'
-import { agreed, currentIfAbsent, PROVEN, Reads } from './reads.js'
-import { isCommitted, isSuccessor } from './successors.js'
+import { agreed, currentIfAbsent, Reads } from './reads.js'
+import { isSuccessor } from './successors.js'
 import { randomSalt } from './terms.js'
 
 /** A validator could invent publications without end. */
@@ -37,7 +37,8 @@ async function lastPublished(client: Reads, reader: PublicKey, mayBePruned = fal
   const number = await agreed(client, `the reader key of ${reader}`, (at) => count(at, reader))
   if (number === 0) return { number }
   const read = (at: Reads) => published(client, at, chain, reader, number)
-  const key = agreed(client, `that ${reader} has no key`, read, (it) => (it ? PROVEN : null))
+  // A signature is not enough, because it may be that of a replaced key.
+  const key = agreed(client, `the reader key of ${reader}`, read, (it) => it ?? null)
   return { number, key: await (mayBePruned ? unlessPruned(key) : key) }
 }
 
@@ -50,8 +51,8 @@ async function published(all: Reads, client: Reads, chain: string, reader: Publi
   const key = Object(found.fields.asset?.data).reader_key
   const hasTerms = canonical({ ...found.terms, ...termsOf(chain, reader, number) }) === canonical(found.terms)
   const signer = found.signerFor(reader)
-  const isProven = !signer || signer === reader || (await isSuccessor(client, reader, signer))
-  if (!isProven && !(all.http.state.urls.length > 1 && (await isCommitted(all, found))))
+  const isConfirmed = all.http.state.urls.length > 1
+  if (!isConfirmed && signer && signer !== reader && !(await isSuccessor(client, chain, reader, signer)))
     throw new InvalidAnswer(`no replacement proves the signer of ${found.id}: add the URL of another node`)
   const isAlone = found.fields.inputs.every((it) => it.owners_before.join() === reader) && signer
   if (hasTerms && isAlone && typeof key === 'string' && /^[0-9a-f]{64}$/.test(key)) return key

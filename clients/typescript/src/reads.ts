@@ -418,11 +418,8 @@ export function classOfAsset(client: Reads, asset: string): Promise<Partial<Clas
   return agreed(client, `the class of ${asset}`, read, undefined, { asset })
 }
 
-/** The essence of a result that a signature proves, so that it needs no second validator. */
-export const PROVEN = Symbol()
-
 /** What one validator says. */
-type Opinion<T> = { url: string; found: T; essence: string | typeof PROVEN } | { url: string; error: CairnError }
+type Opinion<T> = { url: string; found: T; essence: string } | { url: string; error: CairnError }
 
 /** What ties a proof to its chain. */
 interface About<T> {
@@ -447,8 +444,7 @@ export async function agreed<T>(
   const opinionAt = async (url: string, read: () => Promise<T>): Promise<Opinion<T>> => {
     try {
       const found = await read()
-      const essence = essenceOf(found)
-      return { url, found, essence: essence === PROVEN ? essence : canonical(essence) }
+      return { url, found, essence: canonical(essenceOf(found)) }
     } catch (cause) {
       return { url, error: cause instanceof CairnError ? cause : new InvalidAnswer(`${url}: ${cause}`, { cause }) }
     }
@@ -466,7 +462,7 @@ export async function agreed<T>(
       if (next) open.delete(next.url)
       if (next && 'error' in next) (http.keylessUrls.includes(next.url) ? denials : errors).push(next.error)
       else if (next) {
-        if (next.essence === PROVEN || seen.has(next.essence) || http.state.urls.length === 1) return next.found
+        if (seen.has(next.essence) || http.state.urls.length === 1) return next.found
         seen.add(next.essence)
         unproven.push(next.url)
       }

@@ -1,10 +1,24 @@
 // Checks the signatures that other keys have made for an address. Anybody can make one, and only the ledger refuses it.
 import type { Api } from './api.js'
-import { unlessPruned } from './errors.js'
+import { PaymentError, unlessPruned } from './errors.js'
 import { route } from './http.js'
 import type { PublicKey } from './keys.js'
 import { agreed, type Reads } from './reads.js'
 import type { Signed } from './signed.js'
+
+const REPLACEMENTS_FROM = 7
+
+/** A linked ledger that is no shard learns of no replacement. */
+export async function checkNotReplaced(client: Reads, receivers: readonly PublicKey[]): Promise<void> {
+  if (!((await client.status()).protocol >= REPLACEMENTS_FROM)) return
+  await client.currentHeight()
+  for (const key of receivers) {
+    if ((await client.get<{ signer: PublicKey }>(route`accounts/${key}/signer`)).signer === key) continue
+    const cause = `${key} is replaced here, but on the linked ledger the old key would spend the shares`
+    const remedy = 'move them to a key that is not replaced, and keep the idempotency key'
+    throw new PaymentError(`${cause}: ${remedy}`, { code: 'KEY_REPLACED' })
+  }
+}
 
 /** Whether two validators, or the only one, have committed a transaction, and so accepted its signers. */
 export function isCommitted(client: Reads, { id }: Signed): Promise<boolean> {
@@ -15,13 +29,14 @@ export function isCommitted(client: Reads, { id }: Signed): Promise<boolean> {
 }
 
 /** Whether replacements lead from an address to a key, each signed by the key that it replaces. */
-export async function isSuccessor(client: Reads, address: PublicKey, signer: PublicKey): Promise<boolean> {
+export async function isSuccessor(client: Reads, chain: string, address: PublicKey, signer: PublicKey) {
   const path = route`accounts/${address}/signer`
   let replaced = address
   for (const { key, id } of (await client.get<{ successors: { key: PublicKey; id: string }[] }>(path)).successors) {
     const found = await unlessPruned(client.transaction(id))
     const { about, successor } = Object(found?.terms)
     if (about?.key !== replaced || successor !== key || !found?.isSignedBy(replaced)) return false
+    if (found.terms.chain !== chain) return false
     if (key === signer) return true
     replaced = key
   }

@@ -52,6 +52,17 @@ test('a successor signs for its address', async () => {
   assert.deepEqual([signed.text, signed.signerFor(it.address), signed.isSignedBy(it.address)], [it.signed, it.signer, false])
 })
 
+test('the signature of another key displaces none', async () => {
+  const [owner, ...others] = [1, 2, 3].map(() => SigningKey.generate())
+  const { publicKey } = owner
+  const [first, second] = others.map((it) => ({ publicKey, signer: it.publicKey, former: [], sign: (m) => it.sign(m) }))
+  const by = (key) => Prepared.create(null, [publicKey], { shares: [{ to: publicKey, amount: 1n }] }).sign(key)
+  const combined = async (a, b) => (await by(a)).combine(await by(b)).toText()
+  const own = (await by(owner)).toText()
+  assert.deepEqual([await combined(owner, first), await combined(first, owner)], [own, own])
+  await assert.rejects(combined(first, second), /two other keys/)
+})
+
 test('what is not JSON is refused', () => {
   for (const value of [NaN, new Map(), [undefined], '\ud800', () => {}]) assert.throws(() => canonical({ value }))
   for (const text of ['01', '--1', '1.', '"1', '[1e]']) assert.throws(() => parseExact(text), SyntaxError)

@@ -11,7 +11,7 @@ from typing import Any
 from . import base58, links, reads
 from .amounts import EVERYTHING, Everything, check_given, in_shares
 from .canonical import Json, checked_id
-from .conditions import Condition, all_of, checked_condition
+from .conditions import Condition, all_of, checked_condition, keys_of
 from .effects import Flow, Sleep
 from .errors import CairnError, MoveError, NotFound, PaymentError, Rejected, Transient
 from .idempotency import random_key
@@ -22,6 +22,7 @@ from .seal_paths import Seal
 from .sending import Sent
 from .session import Session
 from .shard_freezes import check_freezes_over
+from .successors import check_not_replaced
 from .terms import Deadline, unix_ms
 from .transaction import Amount, checked_amount
 from .wallet import Wallet
@@ -91,6 +92,8 @@ def lock(session: Session, move: Move, owner: Signer, *more: Signer) -> Flow[Mov
         )
         link = found["link"]
         name, link["chain"] = str(link["name"]), checked_id(link["chain"])
+        if not link.get("shard"):
+            yield from check_not_replaced(session, keys_of(move.to))
     sent = yield from _send_lock(session, move, dict(link), [owner, *more])
     try:
         with answer_of(session.url):

@@ -5,8 +5,8 @@ from .addresses import public_key
 from .canonical import Json, checked_id
 from .effects import Flow
 from .errors import NotFound, Pruned, SealError
-from .session import PROVEN, Session
-from .successors import is_committed, is_successor
+from .session import Session
+from .successors import is_successor
 from .transaction import Parsed
 
 # A validator could invent publications without end.
@@ -39,13 +39,14 @@ def last_published(
         signers = found.signing_keys()
         if found.terms | terms_of(chain, reader, number) != found.terms or signers.keys() != {reader}:
             raise ValueError(f"{found.id} publishes no reader key of {reader}")
-        is_proven = signers[reader] == reader or (yield from is_successor(at, reader, signers[reader]))
-        if not is_proven and not (len(session.urls) > 1 and (yield from is_committed(session, found))):
+        is_proven = len(session.urls) > 1 or signers[reader] == reader
+        if not is_proven and not (yield from is_successor(at, chain, reader, signers[reader])):
             raise ValueError(f"no replacement proves the signer of {found.id}: add the URL of another node")
         return checked_id((found.data or {})["reader_key"])
 
     try:
-        key = yield from session.agreed(published, f"that {reader} has no key", lambda it: it and PROVEN)
+        # A signature is not enough, because it may be that of a replaced key.
+        key = yield from session.agreed(published, f"the reader key of {reader}")
     except Pruned:
         if not may_be_pruned:
             raise

@@ -38,8 +38,6 @@ _REGISTERS_FROM = 4
 _RECALLS_FROM = 7
 # The time of a validator for a second opinion, before the others get their turn.
 OPINION_S = 2.0
-# The essence of a result that a signature proves, so that it needs no second validator.
-PROVEN = object()
 # The requests with single writes that are in flight at once. A validator takes 64 lists of one client.
 _WRITES_MAX = 32
 _LIST_MAX = 500
@@ -301,7 +299,7 @@ class Session:
                     denials.append(error)
                 errors.append(error)
                 continue
-            if seen[url] is PROVEN or list(seen.values()).count(seen[url]) == min(2, len(self.urls)):
+            if list(seen.values()).count(seen[url]) == min(2, len(self.urls)):
                 return found
         if not seen:
             raise min(errors, key=lambda it: (it in denials, isinstance(it, Transient)))

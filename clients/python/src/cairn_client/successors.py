@@ -1,10 +1,26 @@
 """Checks the signatures that other keys have made for an address. Anybody can make one, and only the ledger refuses it."""
 
+from collections.abc import Iterable
+
 from .effects import Flow
-from .errors import Pruned
+from .errors import PaymentError, Pruned
 from .reads import transaction
 from .session import Session
 from .transaction import Parsed
+
+_REPLACEMENTS_FROM = 7
+
+
+def check_not_replaced(session: Session, receivers: Iterable[str]) -> Flow[None]:
+    """A linked ledger that is no shard learns of no replacement."""
+    if int((yield from session.read("status"))["protocol"]) < _REPLACEMENTS_FROM:
+        return
+    yield from session.current_height()
+    for key in receivers:
+        if (yield from session.read(f"accounts/{key}/signer"))["signer"] != key:
+            cause = f"{key} is replaced here, but on the linked ledger the old key would spend the shares"
+            remedy = "move them to a key that is not replaced, and keep the idempotency key"
+            raise PaymentError(f"{cause}: {remedy}", "KEY_REPLACED")
 
 
 def is_committed(session: Session, found: Parsed) -> Flow[bool]:
@@ -17,7 +33,7 @@ def is_committed(session: Session, found: Parsed) -> Flow[bool]:
     return (yield from session.agreed(ask, f"the signers of {found.id}"))
 
 
-def is_successor(session: Session, address: str, signer: str) -> Flow[bool]:
+def is_successor(session: Session, chain: str, address: str, signer: str) -> Flow[bool]:
     """Whether replacements lead from an address to a key, each signed by the key that it replaces."""
     replaced = address
     for it in (yield from session.read(f"accounts/{address}/signer"))["successors"]:
@@ -25,8 +41,8 @@ def is_successor(session: Session, address: str, signer: str) -> Flow[bool]:
             found = yield from transaction(session, it["id"])
         except Pruned:
             return False
-        stated = found.terms.get("about"), found.terms.get("successor")
-        if stated != ({"key": replaced}, it["key"]) or replaced not in found.signers():
+        stated = found.terms.get("about"), found.terms.get("successor"), found.terms.get("chain")
+        if stated != ({"key": replaced}, it["key"], chain) or replaced not in found.signers():
             return False
         if (replaced := it["key"]) == signer:
             return True

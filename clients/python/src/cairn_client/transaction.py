@@ -11,7 +11,7 @@ from . import conditions
 from .canonical import Json, canonical, checked_id, digest, parse
 from .conditions import Condition, all_of, can_include, can_spend, condition_of, details, keys_of
 from .errors import PaymentError
-from .keys import Signer, is_in_memory, signature_for, signer_in
+from .keys import Signer, is_in_memory, own_key, signature_for, signer_in
 
 AMOUNT_MAX = 9 * 10**18
 # An `int` counts shares. A `Decimal` is in the unit of the class, which has `decimals` places.
@@ -164,10 +164,12 @@ class Prepared(Body):
         return type(self)(fields | {"metadata": self.metadata | {TERMS: self.terms | terms}})
 
     def sign(self, *keys: Signer) -> Self:
-        """Sign every input that names one of these keys."""
+        """Sign every input that names one of these keys, also where another signer has signed."""
         for (condition, signatures), message in zip(self._inputs, self._messages()):
             for key in keys:
-                if key.public in keys_of(condition) and key.public not in signatures:
+                earlier = signatures.get(key.public)
+                is_signed = earlier and signer_in(key.public, message, earlier) == own_key(key)
+                if key.public in keys_of(condition) and not is_signed:
                     signature = signature_for(key, message)
                     if not is_in_memory(key):
                         _check(key.public, message, signature)
@@ -175,12 +177,19 @@ class Prepared(Body):
         return self
 
     def combine(self, other: "Prepared") -> Self:
-        """Add the signatures of another copy."""
+        """Add the signatures of another copy. Anybody can sign for an address, so its own signature stays."""
         pairs = list(zip(self._inputs, other._inputs))
         if self.body_hash != other.body_hash or any(a[0] != b[0] for a, b in pairs):
             raise ValueError("these are different transactions")
         for (_, own), (_, theirs) in pairs:
-            own.update(theirs)
+            for address, signature in theirs.items():
+                # Another signer's key follows the 64 bytes of its signature.
+                kept, new = own.get(address, signature)[64:], signature[64:]
+                if kept and new and kept != new:
+                    why = "leave out the copy that its present signer has not signed"
+                    raise ValueError(f"the copies have signatures for {address} by two other keys: {why}")
+                if kept or not new:
+                    own[address] = signature
         return self
 
     def conditions(self) -> list[Condition]:

@@ -175,6 +175,7 @@ impl Client {
         if let Some(class) = &term.class {
             self.check_freezes_over(&link, &class.name)?;
         }
+        let replaced = self.replaced_receiver(wanted, &link)?;
         let mut transfer = wanted.transfer();
         let mut counts_itself = link.cap.is_some() && term.home_asset.is_none();
         for _ in 0..TALLIES_MAX {
@@ -187,6 +188,12 @@ impl Client {
                 term.tally = Some(tallies.next(Direction::Out, false, amount));
             }
             transfer.terms.lock = Some(Box::new(term.clone()));
+            // An earlier call may have locked the shares before the replacement.
+            if let Some(key) = replaced
+                && !self.has_committed(&transfer, keys, None)?
+            {
+                return Err(MoveError::ReceiverReplaced(key).into());
+            }
             let asked = self.current();
             match self.transfer(&transfer, keys) {
                 Ok(lock) => {
@@ -206,6 +213,20 @@ impl Client {
             thread::sleep(PAUSE);
         }
         Err(MoveError::Tally(TALLIES_MAX).into())
+    }
+
+    /// Only shards learn of replacements.
+    fn replaced_receiver(&self, wanted: &Move, link: &Link) -> Result<Option<PublicKey>> {
+        if link.shard || !self.status_with_protocol()?.rules().delegates_signing() {
+            return Ok(None);
+        }
+        self.current_height()?;
+        for key in wanted.receiver.keys() {
+            if self.present_signer(&key)? != key {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
     }
 
     /// Waits until this ledger, which has the lock, knows that a move has arrived. Two of several validators must say so.

@@ -5,7 +5,7 @@ use cairn_keys::has_all_former_keys;
 use cairn_ledger::{
     protocol::Protocol,
     refusal::Rule,
-    signers::Replacement,
+    signers::{AllowanceUse, Replacement},
     transaction::{admit, build},
 };
 
@@ -68,33 +68,49 @@ impl Client {
         self.read_object(&format!("/api/v2/accounts/{address}/signer"), Query::new())
     }
 
-    /// Anybody can sign in the place of an address, so one validator could invent such a transaction. This fails unless
-    /// replacements, a second validator or a certified read show that its signers are rightful.
+    /// Anybody can sign in the place of an address, so the only validator could invent such a transaction. This fails
+    /// unless signed statements show that its signers are rightful.
     pub(crate) fn prove_signers(&self, transaction: &Parsed) -> Result<()> {
         for (address, signer) in transaction.signing_keys() {
-            let is_proven = signer == address
-                || self.is_proven_successor(address, signer)?
-                || self.can_confirm() && self.has_rightful_signers(transaction);
-            if !is_proven {
+            let holder = match transaction.allowance_use() {
+                Some(used) if self.is_proven_allowance(used, address, transaction)? => used.spender,
+                _ => address,
+            };
+            if !self.is_proven_successor(holder, signer)? {
                 return Err(Error::invalid(self.url(), Fault::UnprovenSuccessor(address, signer)));
             }
         }
         Ok(())
     }
 
-    /// Whether the validator shows replacements that lead from an address to a key, each signed by the key that it
-    /// replaces. It cannot after pruning or an erasure.
+    /// Whether the validator shows the allowance of a transfer, signed by the owner or its successor.
+    fn is_proven_allowance(
+        &self,
+        used: &AllowanceUse,
+        owner: PublicKey,
+        transfer: &Parsed,
+    ) -> Result<bool> {
+        let statement = self.signed_statement(&used.id)?;
+        let Some(granted) = statement.and_then(|it| it.granted_allowance()) else {
+            return Ok(false);
+        };
+        Ok((granted.owner, granted.spender) == (owner, used.spender)
+            && granted.allowance.asset == transfer.asset()
+            && self.is_proven_successor(owner, granted.granted_by)?)
+    }
+
+    /// Whether a key is the address, or the validator shows replacements that lead to it, each signed by the key that it
+    /// replaces.
     fn is_proven_successor(&self, address: PublicKey, signer: PublicKey) -> Result<bool> {
+        if signer == address {
+            return Ok(true);
+        }
+        let first = self.first_shard();
         let mut replaced = address;
-        for Successor { key, id, .. } in self.successors(&address)?.successors {
-            let statement = match self.transaction(&id) {
-                Err(error) if error.needs_state() => return Ok(false),
-                read => read?,
-            };
+        for Successor { key, id, .. } in first.successors(&address)?.successors {
+            let Some(statement) = first.signed_statement(&id)? else { return Ok(false) };
             let replacement = statement.terms().and_then(|terms| terms.replacement());
-            let is_signed = statement.mark().is_none()
-                && statement.signing_keys().any(|pair| pair == (replaced, replaced))
-                && admit(vec![statement]).iter().all(Result::is_ok);
+            let is_signed = statement.signing_keys().any(|pair| pair == (replaced, replaced));
             if replacement != Some(Replacement::new(replaced, key)) || !is_signed {
                 return Ok(false);
             }
@@ -104,6 +120,19 @@ impl Client {
             replaced = key;
         }
         Ok(false)
+    }
+
+    /// A transaction with valid signatures that names this chain. There is none after pruning or an erasure.
+    fn signed_statement(&self, id: &TransactionId) -> Result<Option<Parsed>> {
+        let statement = match self.transaction(id) {
+            Err(error) if error.needs_state() => return Ok(None),
+            read => read?,
+        };
+        let Some(chain) = statement.terms().and_then(|terms| terms.chain) else { return Ok(None) };
+        let is_signed = statement.mark().is_none()
+            && admit(vec![statement.clone()]).iter().all(Result::is_ok)
+            && chain == self.chain_for_terms()?;
+        Ok(is_signed.then_some(statement))
     }
 }
 

@@ -133,7 +133,15 @@ pub(crate) fn text_of(file: &Path, transactions: usize) -> Result<Vec<u8>, Failu
 /// The signed transaction, or the prepared one and on stderr what it lacks.
 pub(crate) fn printed(prepared: &Prepared) -> Printed {
     let text = prepared.signed().unwrap_or_else(|| prepared.to_json());
+    let others = Vec::from_iter(prepared.signers().into_iter().filter(|it| it.0 != it.1));
+    for (address, signer) in &others {
+        let (address, signer) = (names::shown(address), names::shown(signer));
+        note!(
+            "{signer} has signed for {address}, which counts only if it is the successor or has an allowance"
+        );
+    }
     match prepared.missing() {
+        None if !others.is_empty() => note!("with that, cairn tx send sends it"),
         None => note!("all signatures are there: cairn tx send sends it"),
         Some((missing, keys)) => {
             let keys = names::all_shown(&keys);

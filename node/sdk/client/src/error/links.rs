@@ -3,7 +3,7 @@
 use cairn_ledger::ids::{ChainId, Hash};
 
 use super::{Error, joined};
-use crate::TransactionId;
+use crate::{PublicKey, TransactionId};
 
 /// Why a move has not arrived.
 #[derive(Debug, thiserror::Error)]
@@ -15,6 +15,11 @@ pub enum MoveError {
     /// The asset is a voucher, and the link does not lead to its home. Nothing was sent.
     #[error("this asset has come from chain {0}, and can only move back there; nothing was sent")]
     OnlyHome(ChainId),
+    /// This receiving key is replaced here, and the linked ledger does not know that. Nothing was sent.
+    #[error(
+        "{0} is replaced on this ledger, but on a linked ledger that is no shard the old key would still spend the shares: move them to a key that is not replaced; nothing was sent"
+    )]
+    ReceiverReplaced(PublicKey),
     /// The destination has this time, in milliseconds since 1970, and would refund the move. Nothing was signed.
     #[error(
         "the destination's time is ahead, at {}, and the deadline of a move can be at most a day ahead; nothing was signed",

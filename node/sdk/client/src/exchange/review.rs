@@ -130,11 +130,11 @@ impl Review {
 }
 
 impl Client {
-    /// Finds out what a group does.
+    /// Finds out what a group does. An open one loses the signatures that a key has made for another without the right.
     ///
     /// # Errors
     /// When it is for another chain, or spends an output that does not exist.
-    pub fn review(&self, group: Group) -> Result<Review> {
+    pub fn review(&self, mut group: Group) -> Result<Review> {
         if self.chain_for_terms()? != group.chain {
             return Err(TermsError::OtherChain(group.chain).into());
         }
@@ -160,8 +160,24 @@ impl Client {
             None if group.until <= self.ledger_time_ms()? => GroupState::Expired,
             None => spent.map_or(GroupState::Open, GroupState::Stale),
         };
+        if state == GroupState::Open {
+            self.remove_false_signatures(&mut group)?;
+        }
         let inputs = inputs.into_iter().map(|input| (input.spend.output, input)).collect();
         Ok(Review { parties: parties(&group, &inputs), group, assets, state, inputs })
+    }
+
+    /// Anybody can sign in the place of an address, which would look like its approval.
+    fn remove_false_signatures(&self, group: &mut Group) -> Result<()> {
+        for Member { prepared, terms, .. } in &mut group.members {
+            for (address, signer) in prepared.signers() {
+                let holder = terms.allowance.as_ref().map_or(address, |it| it.spender);
+                if signer != address && signer != self.present_signer(&holder)? {
+                    prepared.remove_signatures(address, signer);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// The spent outputs as their own transactions have them, or else as the state has.

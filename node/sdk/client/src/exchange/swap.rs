@@ -106,6 +106,8 @@ impl Client {
         if let GroupState::Committed(members) = &offer.state {
             return Ok(members.clone());
         }
+        // One validator's word on the present signer is not enough to sign.
+        check_keys_of(&offer.group.members, key.public(), Some(key.signer()))?;
         self.check_writable()?;
         let mut group = offer.group.clone();
         group.try_sign(&[key])?;
@@ -161,6 +163,7 @@ impl Review {
     /// What a key gives and gets, if the group is a swap and the key one of its parties.
     pub fn side_of(&self, key: PublicKey) -> Result<&Party> {
         self.check_swap()?;
+        check_keys_of(&self.group.members, key, None)?;
         let keys = || self.parties.iter().flat_map(|party| party.owners.keys()).collect();
         let side = self.parties.iter().find(|party| party.owners == Condition::Ed25519(key));
         side.ok_or_else(|| TermsError::NoParty(keys()).into())
@@ -184,12 +187,46 @@ fn is_plain_transfer(member: &Member) -> bool {
     !member.spends.is_empty() && member.further_terms.iter().all(is_makers_key)
 }
 
+/// Fails if signing for `address` would use up an idempotency key, unless `signer`, or else any key, has done so before.
+fn check_keys_of(members: &[Member], address: PublicKey, signer: Option<PublicKey>) -> Result<()> {
+    let is_signed = |member: &Member| {
+        let signers = member.prepared.signers();
+        signers.iter().any(|it| it.0 == address && signer.is_none_or(|signer| it.1 == signer))
+    };
+    let takes_key = |member: &Member| {
+        member.further_terms.iter().any(|term| term == "idempotency")
+            && member.signers.iter().any(|owners| owners.keys().contains(&address))
+            && !is_signed(member)
+    };
+    if members.iter().any(takes_key) {
+        return Err(TermsError::NoSwap("it would use up an idempotency key of this party").into());
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use cairn_ledger::transaction::build::{self, Spend};
 
     use super::*;
     use crate::{OutputReference, Share};
+
+    #[test]
+    fn a_stranger_cannot_pass_an_idempotency_key_off_as_the_makers() {
+        let [own, stranger] = [1, 2].map(|seed| SigningKey::from_seed([seed; 32]));
+        let (address, asset) = (own.public(), TransactionId([7; 32]));
+        let spends = [Spend::of(address, OutputReference { transaction: asset, index: 0 })];
+        let term = format!(r#"{{"key":"{asset}","payer":"{address}"}}"#);
+        let metadata = format!(r#"{{"$cairn":{{"idempotency":{term}}}}}"#);
+        for (signer, is_own) in [(stranger.signing_for(address), false), (own, true)] {
+            let to = [Share::to(address, 1)];
+            let mut prepared = build::prepare(asset, &metadata, &spends, &to).unwrap();
+            prepared.sign(&[&signer]);
+            let members = [Member::read(0, prepared).unwrap()];
+            assert_eq!(check_keys_of(&members, address, Some(address)).is_ok(), is_own);
+            assert!(check_keys_of(&members, stranger.public(), None).is_ok(), "another party");
+        }
+    }
 
     #[test]
     fn a_transfer_that_also_updates_its_record_is_no_side_of_a_swap() {

@@ -159,32 +159,35 @@ impl Client {
         Err(SealingError::KeyUnreadable(reader).into())
     }
 
-    /// A key proves itself. Its absence needs the word of two validators that have every block, or a proof.
+    /// It needs the word of two validators that have every block, or a proof. A signature is not enough, because it may be
+    /// that of a replaced key.
     fn confirmed_entry(&self, place: &Publication) -> Result<Entry> {
-        let first = self.entry(place);
-        if self.is_certified() || matches!(first, Ok(Entry::Key(_))) {
-            return first;
+        let current = |node: &Self| node.current_height().and_then(|_| node.entry(place));
+        if self.is_certified() {
+            return self.entry(place);
         }
-        if self.urls().len() == 1 {
-            return self.current_height().and_then(|_| self.entry(place));
+        if !self.can_confirm() {
+            let first = self.entry(place);
+            return if matches!(first, Ok(Entry::Key(_))) { first } else { current(self) };
         }
-        let mut unused = 0;
-        let mut unreadable = 0;
-        for validator in self.in_turn().map(|at| self.only(at, TURN)) {
-            match validator.current_height().and_then(|_| validator.entry(place)) {
-                Ok(Entry::Unused) if unused == 0 => unused += 1,
-                Ok(Entry::Unreadable) => unreadable += 1,
-                Ok(entry) => return Ok(entry),
-                Err(_) => {}
+        let mut seen = Vec::new();
+        for entry in self.in_turn().flat_map(|at| current(&self.only(at, TURN))) {
+            if entry != Entry::Unreadable && seen.contains(&entry) {
+                return Ok(entry);
             }
+            seen.push(entry);
         }
-        if unreadable > 1 {
+        let unreadable = seen.iter().filter(|it| **it == Entry::Unreadable).count();
+        if unreadable > 1 && unreadable == seen.len() {
             return Ok(Entry::Unreadable);
         }
-        let prove = |node: &Self| node.current_height().and_then(|_| node.entry(place));
         // That a block is pruned is never certified.
-        let proven = self.proven(prove).filter(|it| !matches!(it, Entry::Unreadable));
-        proven.ok_or_else(|| self.unconfirmed(SealingError::KeyUnconfirmed(place.reader)))
+        let prove = |node: &Self| match current(node)? {
+            Entry::Unreadable => Err(SealingError::KeyUnreadable(place.reader).into()),
+            entry => Ok(entry),
+        };
+        let found = self.proven(prove).or((unreadable > 1).then_some(Entry::Unreadable));
+        found.ok_or_else(|| self.unconfirmed(SealingError::KeyUnconfirmed(place.reader)))
     }
 
     fn entry(&self, place: &Publication) -> Result<Entry> {
@@ -203,8 +206,9 @@ impl Client {
         let statement =
             signed_transaction(&report).filter(|it| it.idempotency_key() == Some(&wanted));
         let statement = statement.ok_or_else(|| answer.invalid(Fault::OtherIdempotencyKey))?;
-        // A validator that is asked alone has no second opinion.
-        self.0.parent.as_ref().unwrap_or(self).prove_signers(&statement)?;
+        if !self.0.parent.as_ref().unwrap_or(self).can_confirm() {
+            self.prove_signers(&statement)?;
+        }
         let published = |key| PublishedKey { key, number: place.number, statement: statement.id() };
         Ok(place.key_in(&statement).map(published).map_or(Entry::Unreadable, Entry::Key))
     }
@@ -238,6 +242,8 @@ mod tests {
         let honest = report(place, "a", &reader);
         let lies = [
             (404, r#"{"status":404}"#.to_owned()),
+            // The thief of a replaced key can sign this.
+            (200, report(place, "b", &reader)),
             (200, honest.replace(&"a".repeat(64), &"b".repeat(64))),
             (200, report(Publication { reader: liar.public(), ..place }, "b", &liar)),
             (200, report(Publication { number: 1, ..place }, "b", &reader)),
@@ -245,10 +251,11 @@ mod tests {
         ];
         for (status, lie) in lies {
             for is_up in [true, false] {
-                let first = Stub::start(vec![(status, &lie), (200, "{}"), (status, &lie)]);
-                let second =
-                    Stub::start(if is_up { vec![(200, "{}"), (200, &honest)] } else { vec![] });
-                match client_of(&[&first, &second]).confirmed_entry(&place) {
+                let first = Stub::start(vec![(200, "{}"), (status, &lie)]);
+                let [second, third] = [(); 2].map(|()| {
+                    Stub::start(if is_up { vec![(200, "{}"), (200, &honest)] } else { vec![] })
+                });
+                match client_of(&[&first, &second, &third]).confirmed_entry(&place) {
                     Ok(Entry::Key(found)) if is_up => assert_eq!(found.key, key("a")),
                     found => assert!(found.is_err() && !is_up, "{found:?}: {lie}"),
                 }

@@ -1,10 +1,9 @@
 //! Sends one signed transfer until it is certain whether the payment may be signed again.
 
-use cairn_api_types::TransactionStatus;
+use cairn_api_types::{Report, TransactionStatus};
 
 use crate::{
-    Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, PublicKey, Query, Result, Sent,
-    TransactionId,
+    Client, ErrorAnswer, ErrorCode, Fault, Height, Parsed, Query, Result, Sent, TransactionId,
     http::Response,
     sending::{RivalWait, Submission, rejection, signed_transaction},
 };
@@ -79,8 +78,8 @@ pub(crate) fn attempt(
     }
 }
 
-/// A validator's word is no reason to pay again: it has to show another transaction that the owner has
-/// signed for one of the inputs.
+/// A validator's word is no reason to pay again: it has to show another transaction that the owner, or another rightful
+/// signer, has signed for one of the inputs.
 fn check_rival(
     client: &Client,
     answer: &Response,
@@ -91,16 +90,26 @@ fn check_rival(
     let path = format!("/api/v2/transactions/{rival}");
     let height = answer.height.unwrap_or(0);
     let found = client.read(&path, Query::new(), Height(height)).and_then(Response::success);
-    let report = found.and_then(|it| it.json()).map_err(|it| it.leaves_unknown(transfer.id()))?;
-    if signed_transaction(&report).is_some_and(|it| is_rival(&it, transfer, earlier)) {
+    let report: Report =
+        found.and_then(|it| it.json()).map_err(|it| it.leaves_unknown(transfer.id()))?;
+    // With several URLs, a second validator or a proof has shown that the rival is committed.
+    let is_committed = client.urls().len() > 1
+        || client.is_certified() && report.status == TransactionStatus::Committed;
+    let is_rightful = |it: &Parsed| {
+        it.signing_keys().all(|keys| transfer.signing_keys().any(|own| own == keys))
+            || is_committed && it.id() == rival
+            || client.prove_signers(it).is_ok()
+    };
+    let shown = signed_transaction(&report);
+    if shown.is_some_and(|it| is_rival(&it, transfer, earlier) && is_rightful(&it)) {
         Ok(())
     } else {
         Err(answer.invalid(Fault::UnprovenDoubleSpend(rival)).leaves_unknown(transfer.id()))
     }
 }
 
-/// Whether a key that signs an input of the transfer has made, for the same output, a signature that this
-/// call has not. Ids do not tell: a validator can rearrange the signatures of a joint output.
+/// Whether the rival has, for an address that signs an input of the transfer and for the same output, a signature that
+/// this call has not made. Ids do not tell: a validator can rearrange the signatures of a joint output.
 fn is_rival(rival: &Parsed, transfer: &Parsed, earlier: &[Parsed]) -> bool {
     let is_own = |signature| {
         let mut own = earlier.iter().chain([transfer]);
@@ -108,17 +117,10 @@ fn is_rival(rival: &Parsed, transfer: &Parsed, earlier: &[Parsed]) -> bool {
             (0..own.inputs().len()).any(|at| own.signatures_of(at).any(|it| it.1 == signature))
         })
     };
-    // Anybody can sign in the place of an address, so only the key that signs the transfer for it counts.
-    let has_own_signer = |address: &PublicKey| {
-        let mut of_address = rival.signing_keys().filter(|(key, _)| key == address);
-        of_address.all(|keys| transfer.signing_keys().any(|own| own == keys))
-    };
     rival.inputs().iter().enumerate().any(|(theirs, input)| {
         let ours = transfer.inputs().iter().position(|it| it.spends == input.spends);
         let signs = |key| ours.is_some_and(|at| transfer.signers(at).any(|own| own == key));
-        rival
-            .signatures_of(theirs)
-            .any(|(key, signature)| signs(key) && has_own_signer(key) && !is_own(signature))
+        rival.signatures_of(theirs).any(|(key, signature)| signs(key) && !is_own(signature))
     })
 }
 
@@ -178,8 +180,27 @@ mod tests {
             sign(Condition::Threshold { threshold: 1, subconditions: vec![plain.clone()] }, &key);
         assert!(wrapped.id() != own.id() && !is_rival(&wrapped, &own, &[]));
         assert!(is_rival(&sign(plain, &key.with_entropy([1; 32])), &own, &[]), "an equal payment");
-        let stranger = SigningKey::from_seed([2; 32]).signing_for(key.public());
-        assert!(!is_rival(&sign(Condition::Ed25519(key.public()), &stranger), &own, &[]));
+    }
+
+    #[test]
+    fn another_signer_of_the_address_is_a_rival_only_with_a_right() {
+        let owner = SigningKey::from_seed([1; 32]).public();
+        let other = SigningKey::from_seed([2; 32]).signing_for(owner);
+        let by_owner = transfer(1, 0, 5);
+        let spend = Spend::of(owner, by_owner.inputs()[0].spends.unwrap());
+        let to = [Share::to(owner, 7)];
+        let bytes = build::transfer(by_owner.asset(), "null", &[spend], &to, &[&other]).unwrap();
+        let by_other = transaction::parse(bytes.into(), Strictness::Strict).unwrap();
+        let is_lost = |stubs: &[&Stub], own: &Parsed| {
+            matches!(attempt(&client_of(stubs), own, Wait::Committed, &[]), Ok(Attempt::Lost(_)))
+        };
+        assert!(is_lost(&[&Stub::start(refused_for(&by_owner))], &by_other), "the former key");
+        let answers = refused_for(&by_other);
+        let confirming = Stub::start(vec![answers[0]]);
+        assert!(is_lost(&[&Stub::start(answers.clone()), &confirming], &by_owner), "committed");
+        let unreplaced = format!(r#"{{"signer":"{owner}","successors":[],"as_of":1}}"#);
+        let alone = Stub::start(vec![answers[0], answers[1], (200, &unreplaced)]);
+        assert!(!is_lost(&[&alone], &by_owner), "a stranger");
     }
 
     #[test]
