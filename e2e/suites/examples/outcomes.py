@@ -161,6 +161,9 @@ def consignment() -> None:
     sold = cairn("balance --owner collector --asset", "artwork/Harbour at Dawn")
     equal(sold["own"], "1")
     equal(key("artist-2"), key("artist"))
+    equal(
+        cairn("key signer artist")["signer"], cairn("key show artist-2.key")["signer"]
+    )
     listed = run(
         "cairn",
         "--profile=profile.toml",

@@ -78,8 +78,10 @@ pub(super) fn described(transaction: &Json) -> Vec<(&'static str, String)> {
         (
             "allows",
             allow.map(|it| {
-                let price = it.price.map(|it| format!(", for {} of asset {}", it.amount, it.asset));
-                let limits = format!("{} of asset {} until {}", it.amount, it.asset, utc(it.until));
+                let price =
+                    it.price.map(|it| format!(", for {} shares of asset {}", it.amount, it.asset));
+                let limits =
+                    format!("{} shares of asset {} until {}", it.amount, it.asset, utc(it.until));
                 format!("that key to transfer {limits}{}", price.unwrap_or_default())
             }),
         ),
