@@ -265,7 +265,7 @@ class Offers(unittest.TestCase):
             return changed(euros, None, terms, operation="CREATE", asset={"data": {}}, inputs=inputs)
 
         of_hold = [euros["inputs"][0] | {"fulfills": {"transaction_id": held, "output_index": 0}}]
-        unlisted = [to_buyer | {"public_keys": to_seller["public_keys"]}]
+        unlisted = [to_buyer | {"public_keys": to_seller["public_keys"]}, *gold["outputs"][1:]]
         revision = {"revision": {"class": {"name": "euro", "version": 1}, "number": 2}}
         change = euros["outputs"][1]
         shared = joint | {"amount": change["amount"]}

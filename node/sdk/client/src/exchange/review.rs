@@ -254,10 +254,13 @@ impl Client {
             lists.entry((*owner, *asset)).or_default().insert(spend.output);
         }
         for ((owner, asset), mut wanted) in lists {
-            let mut listed = self.unspent(&owner, Some(&asset));
+            // Also the output of an attestation, which a member may revoke.
+            let mut pages = self.unspent_pages_where(&owner, Some(&asset), Height(0), |_| true);
             while let Some(first) = wanted.first().copied() {
-                let Some(output) = listed.next() else { return Ok(Some(first)) };
-                wanted.remove(&output?.spend.output);
+                let Some(page) = pages.next() else { return Ok(Some(first)) };
+                for listed in page? {
+                    wanted.remove(&listed.output.spend.output);
+                }
             }
         }
         Ok(None)
