@@ -81,7 +81,7 @@ class Queue(unittest.TestCase):
         asset = self.merchant_with_receipts("recalled", 140, authority={"account": "court", "may": ["withdraw"]})
         act = {"authority": "court", "reason": "a recall", "asset": asset, "from": "merchant", "amount": "130.00"}
         answer = self.api.ask("POST", "withdrawals", act)
-        self.assertEqual(answer.problem[:2], (409, "NOT_POSSIBLE"))
+        self.assertEqual(answer.problem[:2], (409, "SHARES_SCATTERED"))
         self.assertIn("128.00", answer.json["detail"])
 
     def test_one_account_pays_several_steps_of_a_group_from_one_output(self):
