@@ -33,6 +33,7 @@ COMMANDS = {
     "attest": "attest {subject} {about}",
     "revoke": "attest revoke {id}",
     "freeze": "authority freeze",
+    "freeze_asset": "authority freeze --no-descendants",
     "unfreeze": "authority unfreeze",
     "recall": "authority freeze --descendants",
     "end_recall": "authority unfreeze --descendants",
@@ -86,7 +87,7 @@ def in_terms_of_flags(step: Step) -> Step:
     if step["do"] == "freeze" and "owner" in step:
         step["owner"] = with_addresses(step["owner"])
     elif step["do"] == "freeze":
-        step["no_descendants"] = True
+        step["do"] = "freeze_asset"
     if step["do"] in ("claim", "move", "reassign", "withdraw"):
         step.setdefault("amount", "all")
     if step["do"] in ("issue", "escrow", "split") and "to" in step:
@@ -202,7 +203,7 @@ def result(do: str, rows: list[Step]) -> Step:
             return {"value": rows[0]["fields"][0]["value"]}
         case "vote":
             return {"value": rows[0]["in_force"]}
-        case "freeze" | "unfreeze" | "reassign" | "withdraw":
+        case "freeze" | "freeze_asset" | "unfreeze" | "reassign" | "withdraw":
             return {"value": len(rows[0]["transactions"])}
         case "recall" | "end_recall":
             return {"value": len(rows[0]["frozen_descendants"])}

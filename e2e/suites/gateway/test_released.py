@@ -93,8 +93,11 @@ class Lots(unittest.TestCase):
         api.post("unfreezes", act | {"asset": second})
         self.assertEqual(api.ask("POST", "freezes", posing).problem, (400, "FIELD_VALUE", "reason"))
         self.assertEqual(api.post("freezes", recall)["changed_descendants"], 1)
-        rules = {"expires_field": "until", "authority": {"account": "inspector", "may": ["freeze"]}}
-        api.post("classes", {"name": "milk", "administrator": "agency", "issuers": ["mill"]} | rules)
+        accounts = json.loads((folder / "expected.json").read_text())["gateway"]["lots"]["accounts"]
+        address = {account["name"]: account["address"] for account in accounts}
+        rules = [f"--issuer={address['mill']}", f"--authority={address['inspector']}", "--expires-field=until"]
+        made = run("class", "create", "milk", *rules, f"--key={folder / 'keys/registry.key'}", f"--url={URL}")
+        self.assertEqual(made.returncode, 0, made.stderr)
         milk = api.create("mill", "2", **{"class": "milk", "data": {"until": "2020-01-01"}})
         parts = [{"data": {"until": "2999-01-01"}, "amount": "1"}]
         split = {"asset": milk, "from": "mill", "amount": "1", "parts": parts}

@@ -217,11 +217,12 @@ impl Client {
         let mut reason = reason.to_owned();
         let has_note =
             frozen && matches!(subject, Subject::Asset(_)) && reason.contains(RECALL_NOTE);
-        if (recall.is_some() || has_note) && !self.has_recalls()? {
-            let lot = recall.ok_or(TermsError::ReasonOfRecall)?;
-            reason = format!("{reason}{RECALL_NOTE}{lot}]");
-        } else {
-            terms.recall = recall;
+        match recall {
+            Some(lot) if !self.has_recalls()? => reason = format!("{reason}{RECALL_NOTE}{lot}]"),
+            None if has_note && !self.current_status()?.rules().has_recalls() => {
+                return Err(TermsError::ReasonOfRecall.into());
+            }
+            _ => terms.recall = recall,
         }
         terms.freeze = Some(Freeze { class: class.to_owned(), number, frozen });
         self.numbered_statement(subject, &terms, &json!({REASON: reason}).to_string(), signers)
