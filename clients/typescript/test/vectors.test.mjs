@@ -55,7 +55,7 @@ test('a successor signs for its address', async () => {
 test('the signature of another key displaces none', async () => {
   const [owner, ...others] = [1, 2, 3].map(() => SigningKey.generate())
   const { publicKey } = owner
-  const [first, second] = others.map((it) => ({ publicKey, signer: it.publicKey, former: [], sign: (m) => it.sign(m) }))
+  const [first, second] = others.map((it) => ({ publicKey, ownKey: it.publicKey, sign: (m) => it.sign(m) }))
   const by = (key) => Prepared.create(null, [publicKey], { shares: [{ to: publicKey, amount: 1n }] }).sign(key)
   const combined = async (a, b) => (await by(a)).combine(await by(b)).toText()
   const own = (await by(owner)).toText()

@@ -33,6 +33,7 @@ mod elections;
 mod erasure;
 mod everyday;
 mod exposure;
+mod false_terms;
 mod federation;
 mod founding;
 mod full_disk;

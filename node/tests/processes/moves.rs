@@ -5,7 +5,7 @@ use std::fs;
 use axum::response::IntoResponse;
 use cairn_base::clock::unix_ms;
 use cairn_client::{
-    Error, ErrorCode, Move, Moved, Wait,
+    Error, ErrorCode, Move, MoveError, Moved, Wait,
     api::links::{KnownClasses, NoticePage, NoticeRequest},
 };
 use cairn_ledger::{
@@ -416,6 +416,26 @@ fn a_new_shard_inherits_replacements_also_from_blocks_that_were_pruned_before_it
     assert_eq!([10, 20, 30].map(is_refused), [true, true, false]);
     first.commit(&replacement(first.chain, 30));
     until("a later replacement arrives", || is_refused(30).then_some(()));
+}
+
+#[test]
+fn no_shares_move_to_a_replaced_key_on_a_ledger_that_is_no_shard() {
+    run_in_simulator!();
+    let home = Ledger::start("replaced-home", 1);
+    let away = Ledger::start("replaced-away", 1);
+    home.lists(0, &away, &[]);
+    let (asset, link) = (home.create(), home.link().name);
+    let lock = |receiver, name: &str| {
+        let receiver = SigningKey::from_seed([receiver; 32]).public();
+        let wanted = Move::of(asset, &link, receiver).amount(1).idempotency_key(name);
+        home.client.lock(&wanted, &[&owner()])
+    };
+    let first = lock(10, "before").unwrap();
+    home.commit(&replacement(home.chain, 10));
+    let Err(Error::Move(error)) = lock(10, "after") else { panic!("it is not stopped") };
+    assert!(matches!(*error, MoveError::ReceiverReplaced(_)), "{error}");
+    assert_eq!(lock(10, "before").unwrap().id, first.id);
+    lock(11, "after").unwrap();
 }
 
 #[test]

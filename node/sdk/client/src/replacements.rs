@@ -148,11 +148,13 @@ pub fn check_former_keys(key: &SigningKey) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use cairn_ledger::{json::Strictness, transaction::parse};
+    use cairn_ledger::{
+        ids::ChainId, json::Strictness, signers::Allowance, terms::Terms, transaction::parse,
+    };
     use cairn_testing::stub::Stub;
 
     use super::*;
-    use crate::{Prepared, client_of, keys};
+    use crate::{OutputReference, Prepared, client_of, keys, status_of};
 
     fn vector(name: &str) -> String {
         let all: serde_json::Value =
@@ -166,6 +168,37 @@ mod tests {
         prepared.sign(&[&keys::parse(&vector("file")).unwrap()]);
         assert_eq!(prepared.to_json(), vector("with_signatures").into_bytes());
         assert_eq!(prepared.signed().unwrap(), vector("signed").into_bytes());
+    }
+
+    #[test]
+    fn the_owners_allowance_on_this_chain_proves_its_spender() {
+        let [owner, spender] = [1, 2].map(|seed| SigningKey::from_seed([seed; 32]));
+        let asset = TransactionId([7; 32]);
+        let parsed = |bytes: Vec<u8>| parse(bytes.into(), Strictness::Strict).unwrap();
+        for (chain, granter, is_proven) in
+            [(0, &owner, true), (1, &owner, false), (0, &spender, false)]
+        {
+            let chain = ChainId([chain; 32]);
+            let terms = Allowance::new(asset, 5, 9, None).terms(chain, spender.public());
+            let own = [Share::to(granter.public(), 1)];
+            let statement = build::create("null", &terms.add_to("null").unwrap(), &own, granter);
+            let statement = parsed(statement.unwrap());
+            let used = AllowanceUse::after(statement.id(), spender.public(), 0, 1);
+            let terms =
+                Terms { chain: Some(chain), allowance: Some(Box::new(used)), ..Terms::default() };
+            let output = OutputReference { transaction: asset, index: 0 };
+            let spends = [build::Spend::of(owner.public(), output)];
+            let (metadata, to) = (terms.add_to("null").unwrap(), [Share::to(spender.public(), 1)]);
+            let key = spender.signing_for(owner.public());
+            let transfer =
+                parsed(build::transfer(asset, &metadata, &spends, &to, &[&key]).unwrap());
+            let text = String::from_utf8(statement.bytes().to_vec()).unwrap();
+            let status = status_of(7, true);
+            let unreplaced =
+                format!(r#"{{"signer":"{}","successors":[],"as_of":1}}"#, owner.public());
+            let stub = Stub::start(vec![(200, &text), (200, &status), (200, &unreplaced)]);
+            assert_eq!(client_of(&[&stub]).prove_signers(&transfer).is_ok(), is_proven);
+        }
     }
 
     #[test]
