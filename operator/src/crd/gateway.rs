@@ -35,7 +35,8 @@ pub struct LedgerGatewaySpec {
     #[x_kube(validation = fingerprint())]
     pub fingerprint: Option<String>,
     /// Your Secrets with a further gateway.secret each, the oldest first, to which the accounts can move; see
-    /// docs/guides/gateway.md. Remove none that has been in force. None by default.
+    /// docs/guides/gateway.md. Once it has served, the list can only grow, unless abandonFingerprint is set.
+    /// None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 253)))]
     pub later_secret_names: Vec<String>,
@@ -226,6 +227,22 @@ pub(super) fn gateway_stops_before_it_is_removed() -> Rule {
     .message(
         "spec.gateway is missing or null, which would remove a gateway that has served: write gateway: {replicas: 2} \
          to keep it, or apply gateway: {replicas: 0} before you remove it",
+    )
+}
+
+/// The operator cannot see which one is in force, and only a listed Secret is protected from deletion.
+pub(super) fn later_secrets_stay() -> Rule {
+    Rule::new(
+        "!has(oldSelf.spec.gateway) || !has(oldSelf.spec.gateway.laterSecretNames) \
+         || !has(oldSelf.status) || !has(oldSelf.status.gateway) || !has(oldSelf.status.gateway.fingerprint) \
+         || (has(self.spec.gateway) ? self.spec.gateway.?abandonFingerprint : oldSelf.spec.gateway.?abandonFingerprint) \
+         .orValue('') == oldSelf.status.gateway.fingerprint \
+         || oldSelf.spec.gateway.laterSecretNames.all(name, has(self.spec.gateway) && has(self.spec.gateway.laterSecretNames) \
+         && self.spec.gateway.laterSecretNames.indexOf(name) == oldSelf.spec.gateway.laterSecretNames.indexOf(name))",
+    )
+    .message(
+        "spec.gateway.laterSecretNames can only grow at its end, because the accounts need the secret in force: keep its \
+         names, also in a rollback; or, to give up one, first set spec.gateway.abandonFingerprint to status.gateway.fingerprint",
     )
 }
 

@@ -51,7 +51,8 @@ use super::{
     validation = rules::own_admission_is_free(),
     validation = rules::chain_id_stays(),
     validation = rules::restore_stays_until_it_is_finished(),
-    validation = super::gateway::gateway_stops_before_it_is_removed()
+    validation = super::gateway::gateway_stops_before_it_is_removed(),
+    validation = super::gateway::later_secrets_stay()
 )]
 #[x_kube(validation = rules::tikv_is_there(), validation = rules::tikv_is_used())]
 #[x_kube(validation = rules::names_of_tikv_are_free())]

@@ -121,6 +121,18 @@ pub(crate) async fn exercise(servers: &'static Servers, namespace: &str) {
         assert!(refusal.contains("would remove a gateway that has served"), "{refusal}");
     }
     gateway["replicas"] = 0.into();
+    let mut with_later = |names: &[&str], abandoned: &str| {
+        gateway["laterSecretNames"] = json!(names);
+        gateway["abandonFingerprint"] = abandoned.into();
+        ledger.apply(json!({ "gateway": gateway, "suspend": true }))
+    };
+    with_later(&["b"], OTHER).unwrap();
+    with_later(&["b", "c"], OTHER).unwrap();
+    for names in [&["b"][..], &["c", "b"], &[]] {
+        assert!(with_later(names, OTHER).unwrap_err().contains("can only grow"), "{names:?}");
+    }
+    assert!(ledger.apply(json!({})).unwrap_err().contains("can only grow"));
+    with_later(&[], FINGERPRINT).unwrap();
     ledger.apply(json!({ "gateway": gateway })).unwrap();
     ledger.apply(json!({})).unwrap();
     for kind in ["deployment", "configmap", "poddisruptionbudget", "networkpolicy"] {
