@@ -94,6 +94,7 @@ impl Accounts {
         for (name, path) in reader_files {
             accounts.readers.insert(name, ReaderKeys::load(path)?);
         }
+        accounts.check_successors(&accounts.later())?;
         Ok(accounts)
     }
 
@@ -130,10 +131,11 @@ impl Accounts {
         Arc::clone(&self.later.read())
     }
 
-    pub(crate) fn replace_later(&self, later: LaterKeys) -> Arc<LaterKeys> {
+    pub(crate) fn replace_later(&self, later: LaterKeys) -> Result<Arc<LaterKeys>, Failure> {
+        self.check_successors(&later)?;
         let later = Arc::new(later);
         *self.later.write() = Arc::clone(&later);
-        later
+        Ok(later)
     }
 
     pub(crate) fn secret(&self) -> &MasterSecret {

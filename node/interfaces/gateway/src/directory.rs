@@ -28,7 +28,7 @@ use crate::{
     accounts::{ACCOUNTS_REMEMBERED, cache::Cache},
     call::Call,
     lookup::SharedLookup,
-    rejection::{LEDGER_UNAVAILABLE, Rejection},
+    rejection::{LEDGER_UNAVAILABLE, NOT_POSSIBLE, Rejection},
     threads::block_on,
 };
 
@@ -171,6 +171,34 @@ impl Directory {
         };
         call.client.current_height()?;
         Ok(self.entries.slots(call.client, &[key])?[0].entry.is_some())
+    }
+
+    /// What a sum or a feed of the wanted accounts may lack: the number of erased names, if there are any.
+    ///
+    /// The address of a key file is known without a POST, so this fails if such an account was used and not opened.
+    pub(crate) fn check_whole(
+        &self,
+        call: &Call<'_>,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<Option<String>, Rejection> {
+        let accounts = &call.service.accounts;
+        let names = Vec::from_iter(accounts.names_with_files().filter(|name| is_wanted(name)));
+        let keys = Vec::from_iter(names.iter().map(|name| accounts.public_key(name)));
+        let kept = self.kept_names(call, keys.clone())?;
+        for (name, key) in names.into_iter().zip(keys) {
+            if !kept.contains_key(&key)
+                && call.client.knows_key(&key)?
+                && !self.is_kept(call, key)?
+            {
+                let why = format!(
+                    "the answer would lack the account {name}, which has a key file and was not opened: POST \
+                     /v1/accounts with {{\"names\": [\"{name}\"]}} opens it"
+                );
+                return Err(Rejection::own(NOT_POSSIBLE, why));
+            }
+        }
+        let erased = self.entries.erased_names(call.ledger.first())?;
+        Ok((erased > 0).then(|| erased.to_string()))
     }
 
     /// Keeps these names, and returns the new entries.

@@ -59,6 +59,8 @@ pub(crate) const ACCOUNT_UNKNOWN: OwnCode =
     OwnCode("ACCOUNT_UNKNOWN", 404, "No account with this name was opened");
 pub(crate) const LEDGER_RESTORED: OwnCode =
     OwnCode("LEDGER_RESTORED", 409, "The ledger has lost blocks that the cursor has passed");
+pub(crate) const SELECTION_CHANGED: OwnCode =
+    OwnCode("SELECTION_CHANGED", 409, "The cursor was made for other accounts or filters");
 pub(crate) const NOT_FINAL: OwnCode =
     OwnCode("NOT_FINAL", 409, "The balances of that time can still change");
 pub(crate) const PRECONDITION_REQUIRED: OwnCode =

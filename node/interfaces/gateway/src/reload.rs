@@ -8,11 +8,9 @@ use crate::{LOG_TARGET, config, grants::warn_of_unmatched, service::Service};
 
 impl Service {
     pub(crate) fn reload(&self, file: &Path, access: &Access) {
-        match config::later_keys_in(file, self.accounts.secret()) {
-            Ok(later) => {
-                let later = self.accounts.replace_later(later);
-                self.directory.set_later_secrets(&later.secrets);
-            }
+        let later = config::later_keys_in(file, self.accounts.secret());
+        match later.and_then(|later| self.accounts.replace_later(later)) {
+            Ok(later) => self.directory.set_later_secrets(&later.secrets),
             Err(why) => tracing::warn!(target: LOG_TARGET, %why, "the keys stay as they were"),
         }
         if let (Some(grants), Some(new)) = (&self.grants, config::valid_grants_in(file)) {

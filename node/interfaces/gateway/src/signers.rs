@@ -3,12 +3,18 @@
 //! Only the ledger knows which of its keys signs for an account, so replicas agree, and a move that was cut off can be
 //! repeated. A replica remembers the answer until the ledger refuses that key. A gateway without later keys asks nothing.
 
-use std::{collections::HashSet, sync::Arc, thread, time::Duration};
+use std::{
+    collections::{HashMap, HashSet},
+    iter,
+    sync::Arc,
+    thread,
+    time::Duration,
+};
 
 use cairn_base::clock::Stopwatch;
 use cairn_client::{
     Client, Error, ErrorCode, MoveError, PaymentError, PublicKey, ShardError, SigningKey, Wait,
-    keys::{address_of, successor_of},
+    keys::{address_of, former_keys, shared_successor},
     writes::{Step, WriteRequest},
 };
 use tokio::task::block_in_place;
@@ -89,7 +95,7 @@ impl Call<'_> {
     pub(crate) fn move_to(&self, name: &str, wanted: Source) -> Result<Source, Rejection> {
         let later = self.service.accounts.later();
         self.client.current_height()?;
-        let present = self.present_source(&later, name)?;
+        let (present, _) = self.present_source(&later, name)?;
         let wanted = wanted.max(present);
         let key = |source| self.key_from(&later, name, source);
         self.replace(vec![[key(present)?, key(wanted)?]])?;
@@ -117,16 +123,25 @@ impl Call<'_> {
         self.await_shards(&successors)
     }
 
-    /// Gives requests the keys that sign for their accounts now.
+    /// Gives requests the keys that sign for their accounts now. A spender's key also signs for the owner of an allowance,
+    /// so a key is known by its signer.
     pub(crate) fn renew_signers(&self, requests: &mut [WriteRequest]) {
-        let later = self.service.accounts.later();
+        let accounts = &self.service.accounts;
+        let later = accounts.later();
         let steps = requests.iter_mut().flat_map(|request| &mut request.steps);
-        let mut keys = Vec::from_iter(steps.flat_map(|Step { signers, .. }| signers));
-        let names = Vec::from_iter(keys.iter().map(|key| later.name(&key.public())));
-        self.look_up_again(&later, names.iter().flatten().map(|name| &**name).collect());
-        for (key, name) in keys.iter_mut().zip(names) {
-            if let Some(Ok(present)) = name.map(|name| self.signing_key(&name)) {
-                **key = present;
+        let keys = Vec::from_iter(steps.flat_map(|Step { signers, .. }| signers));
+        let mut names = HashMap::new();
+        for key in &keys {
+            let is_own =
+                |name: &Arc<str>| accounts.source_with(&later, name, key.signer()).is_some();
+            names.extend(later.name(&key.public()).filter(is_own).map(|name| (key.signer(), name)));
+        }
+        self.look_up_again(&later, names.values().map(|name| &**name).collect());
+        for key in keys {
+            match names.get(&key.signer()).map(|name| self.signing_key(name)) {
+                Some(Ok(present)) if present.public() == key.public() => *key = present,
+                Some(Ok(present)) => *key = Arc::new(present.signing_for(key.public())),
+                _ => {}
             }
         }
     }
@@ -153,29 +168,45 @@ impl Call<'_> {
 
     fn look_up_signer(&self, later: &LaterKeys, name: &str) -> Result<Arc<SigningKey>, Rejection> {
         let recoveries = self.client.recoveries_noticed();
-        let mut source = self.present_source(later, name)?;
+        let (mut source, mut formers) = self.present_source(later, name)?;
         if source < self.source_under(later, name, usize::MAX) {
             let secret = self.service.directory.secret_in_force(self.ledger.first())?.number;
             if source < Source::Secret(secret) {
                 self.move_all(&[name], secret)?;
-                source = Source::Secret(secret);
+                self.ledger.first().current_height()?;
+                (source, formers) = self.present_source(later, name)?;
             }
         }
-        // With all its former keys, it finds their idempotency keys and ids of events.
-        let mut key = self.key_from(later, name, Source::Secret(0))?;
-        for next in self.service.accounts.sources(later, name).skip(1).filter(|it| *it <= source) {
-            key = successor_of(&key, &*self.key_from(later, name, next)?).into();
-        }
-        let is_last = self.service.accounts.sources(later, name).next_back() == Some(source);
+        // Former keys find their idempotency keys. The first one gives events their ids, so only the others may be missing.
+        let present = self.key_from(later, name, source)?;
+        let first = self.key_from(later, name, Source::Secret(0))?;
+        let known = [former_keys(&present), former_keys(&first), vec![first]].concat();
+        let mut is_last = self.service.accounts.sources(later, name).next_back() == Some(source);
+        let former = |signer: PublicKey| {
+            known.iter().find(|key| key.signer() == signer).cloned().or_else(|| {
+                let source = self.service.accounts.source_with(later, name, signer)?;
+                // A signer that is down is asked again.
+                self.key_from(later, name, source).inspect_err(|_| is_last = false).ok()
+            })
+        };
+        let key = shared_successor(&present, formers.into_iter().map(former).collect());
         let age = (!is_last).then(Stopwatch::start);
         later.remember(KnownSigner { name: name.into(), key: Arc::clone(&key), recoveries, age });
         Ok(key)
     }
 
-    fn present_source(&self, later: &LaterKeys, name: &str) -> Result<Source, Rejection> {
+    /// The source of the key that signs for an account, and the keys that have signed before it, the newest first.
+    fn present_source(
+        &self,
+        later: &LaterKeys,
+        name: &str,
+    ) -> Result<(Source, Vec<PublicKey>), Rejection> {
         let accounts = &self.service.accounts;
-        let signer = self.ledger.first().present_signer(&accounts.public_key(name))?;
-        accounts.source_with(later, name, signer).ok_or_else(|| self.lost(name))
+        let address = accounts.public_key(name);
+        let chain = self.ledger.first().successors(&address)?;
+        let source = accounts.source_with(later, name, chain.signer);
+        let keys = iter::once(address).chain(chain.successors.iter().map(|it| it.key));
+        Ok((source.ok_or_else(|| self.lost(name))?, keys.rev().skip(1).collect()))
     }
 
     /// The least source that an account has while a secret is in force.

@@ -193,6 +193,7 @@ fn export(
             Failure::new(ExitCode::Key, format!("cannot write {}: {error}", path.display()))
         })?;
     }
+    note!("sums and the feed lack {name} unless it is opened: give its name to POST /v1/accounts");
     let public_key = key.public().to_string();
     let address = address_of(&key.public());
     let json = json!({ "public_key": public_key, "address": address });

@@ -12,6 +12,7 @@
 //!
 //! A name counts only for the key that follows from it, so nobody can show a wrong one. A validator can hide one.
 
+mod erased;
 mod keys;
 mod known;
 mod listing;
@@ -20,7 +21,7 @@ mod secrets;
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, RwLock},
+    sync::{Arc, Mutex, RwLock},
 };
 
 use cairn_api_types::lookup::{LOOKUP_MAX, Lookup, LookupKey};
@@ -31,7 +32,7 @@ use cairn_ledger::{
     transaction::build,
 };
 
-use self::keys::DirectoryKeys;
+use self::{erased::ErasedEntries, keys::DirectoryKeys};
 pub use self::{
     known::KnownEntries,
     listing::{ListPosition, ListedName, NameList},
@@ -54,6 +55,7 @@ pub struct Directory {
     keys: Arc<DirectoryKeys>,
     /// Those of all secrets, the oldest first.
     all_keys: RwLock<Vec<Arc<DirectoryKeys>>>,
+    erased: Mutex<ErasedEntries>,
 }
 
 /// Gives the key of the account with a name.
@@ -75,7 +77,7 @@ impl Directory {
     /// Derives its keys.
     pub fn new(secret: &MasterSecret) -> Self {
         let keys = Arc::new(DirectoryKeys::of(secret));
-        Self { all_keys: RwLock::new(vec![Arc::clone(&keys)]), keys }
+        Self { all_keys: RwLock::new(vec![Arc::clone(&keys)]), keys, erased: Mutex::default() }
     }
 
     /// The slot of each account. It takes one request for 1,000 accounts, and another for each erased generation.
@@ -109,7 +111,7 @@ impl Directory {
             };
             let text = String::from_utf8_lossy(entry.bytes());
             let metadata = value_of("transaction", &text)?.get("metadata").map(text_of);
-            let name = metadata.map_or(Ok(None), |metadata| self.name_in(&metadata))?;
+            let name = metadata.map_or(Ok(None), |metadata| self.name_in(client, &metadata))?;
             names.extend(name.map(|name| (key_of(&name), name)));
         }
         Ok(names)
@@ -259,8 +261,8 @@ impl Directory {
         payers.map(|payer| IdempotencyKey::of_text(payer, &text))
     }
 
-    /// Fails for an entry that the keeper has signed and no secret opens, because a list would silently lack it.
-    fn name_in(&self, metadata: &str) -> Result<Option<String>> {
+    /// Fails for an entry that a missing secret may open, because a list would silently lack it.
+    fn name_in(&self, client: &Client, metadata: &str) -> Result<Option<String>> {
         let Ok(metadata) = value_of("metadata", metadata) else { return Ok(None) };
         let Some(text) = metadata.get("encrypted").and_then(|it| it.as_str()) else {
             return Ok(None);
@@ -270,7 +272,7 @@ impl Directory {
         }
         let payer = || metadata.get("$cairn")?.get("idempotency")?.get("payer")?.as_str();
         if payer() == Some(self.keys.keeper.public().to_string().as_str()) {
-            return Err(TermsError::SecretMissing.into());
+            self.check_secrets(client)?;
         }
         Ok(None)
     }

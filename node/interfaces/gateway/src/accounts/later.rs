@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
-use cairn_base::{clock::Stopwatch, exit::Failure};
+use cairn_base::{
+    clock::Stopwatch,
+    exit::{ExitCode, Failure},
+};
 use cairn_client::{PublicKey, SigningKey, keys::MasterSecret};
 
 use super::{ACCOUNTS_REMEMBERED, Accounts, ExistingKey, cache::Cache, checked};
@@ -35,7 +38,7 @@ pub(crate) struct KnownSigner {
     pub(crate) key: Arc<SigningKey>,
     /// See [`cairn_client::Client::recoveries_noticed`].
     pub(crate) recoveries: u64,
-    /// Its age, if the account has a greater source.
+    /// Its age, if the account has a greater source, or a former signer that is down.
     pub(crate) age: Option<Stopwatch>,
 }
 
@@ -80,6 +83,26 @@ impl LaterKeys {
 }
 
 impl Accounts {
+    /// The ledger replaces a key for all addresses for which it signs, so a move of one account would hand over another.
+    pub(super) fn check_successors(&self, later: &LaterKeys) -> Result<(), Failure> {
+        let mut owners = BTreeMap::new();
+        for (name, key) in &self.existing {
+            owners.extend([key.file.public(), key.file.own_key()].map(|key| (key, name)));
+        }
+        for (name, keys) in &later.successors {
+            for key in keys.iter().map(|key| key.file.own_key()) {
+                if let Some(other) = owners.insert(key, name).filter(|other| *other != name) {
+                    let why = format!(
+                        "successors: {name} and {other} have the key {key}, so a later move of one would hand over \
+                         the other: give each account a key of its own"
+                    );
+                    return Err(Failure::new(ExitCode::Config, why));
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// The sources of an account, in ascending order. No secret has the key of an account with a file.
     pub(crate) fn sources(
         &self,
@@ -100,7 +123,10 @@ impl Accounts {
     ) -> Option<Source> {
         self.sources(later, name).rfind(|source| {
             key == match *source {
-                Source::Secret(0) => self.public_key(name),
+                Source::Secret(0) => self
+                    .existing
+                    .get(name)
+                    .map_or_else(|| self.public_key(name), |key| key.file.own_key()),
                 Source::Secret(number) => later.secrets[number - 1].signing_key(name).public(),
                 Source::Successor(at) => later.successors_of(name)[at].file.own_key(),
             }

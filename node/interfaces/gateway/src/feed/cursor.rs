@@ -13,8 +13,8 @@ use cairn_client::{
 
 use sha2::{Digest, Sha256};
 
-use super::{blocks::Tip, index::Account};
-use crate::rejection::{LEDGER_RESTORED, Rejection};
+use super::{blocks::Tip, index::Account, view::Selection};
+use crate::rejection::{LEDGER_RESTORED, Rejection, SELECTION_CHANGED};
 
 const FORMAT: u8 = 1;
 
@@ -46,6 +46,8 @@ pub(crate) struct Cursor {
     pub(super) after: Vec<Position>,
     /// The last blocks when the cursor was made, by which a restore is noticed.
     pub(super) tips: Vec<Tip>,
+    /// See [`Selection::digest`]. 0 before the first page.
+    pub(super) selection: u64,
 }
 
 /// A shard whose blocks above a height were abandoned.
@@ -111,7 +113,27 @@ impl Cursor {
     pub(super) fn start(tips: &[Tip]) -> Self {
         let start = vec![Position::START; tips.len()];
         let named = Named::end_of(tips[0].height);
-        Self { named, late: start.clone(), after: start, tips: tips.to_vec() }
+        Self { named, late: start.clone(), after: start, tips: tips.to_vec(), selection: 0 }
+    }
+
+    /// Fails for another selection than that of its earlier pages, unless the caller has accepted this one. A narrower one
+    /// would pass movements for good, and a wider one lacks its past.
+    pub(crate) fn keep_to(
+        &mut self,
+        selection: &Selection<'_>,
+        accepted: Option<&str>,
+    ) -> Result<(), Rejection> {
+        let digest = selection.digest();
+        let text = format!("{digest:016x}");
+        if ![0, digest].contains(&self.selection) && accepted != Some(text.as_str()) {
+            let why = format!(
+                "the grant's accounts or the filters have changed since this cursor was made, so movements would be \
+                 missed: bring them back, at every replica, or add `selection={text}` to go on with the present ones"
+            );
+            return Err(Rejection::own(SELECTION_CHANGED, why).in_field("cursor"));
+        }
+        self.selection = digest;
+        Ok(())
     }
 
     /// Moves it to the present branch of each shard. If that lacks blocks which the reader has seen, it fails unless
@@ -160,7 +182,9 @@ impl Cursor {
             return Err(from.malformed());
         }
         let named = Named { height: from.u64()?, account: from.u64()? };
-        let mut cursor = Self { named, late: Vec::new(), after: Vec::new(), tips: Vec::new() };
+        let selection = from.u64()?;
+        let mut cursor =
+            Self { named, late: Vec::new(), after: Vec::new(), tips: Vec::new(), selection };
         while cursor.tips.is_empty() || !from.is_done() {
             cursor.tips.push(Tip {
                 chain: from.u64()?,
@@ -180,6 +204,7 @@ impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut bytes = vec![FORMAT];
         bytes.extend(self.named.to_bytes());
+        bytes.extend(self.selection.to_be_bytes());
         for (at, tip) in self.tips.iter().enumerate() {
             let numbers = [tip.chain, tip.height, tip.block, tip.time_ms, tip.recoveries];
             bytes.extend(numbers.into_iter().flat_map(u64::to_be_bytes));

@@ -3,6 +3,7 @@
 use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc};
 
 use cairn_client::{Client, ErrorCode, PublicKey, TransactionId};
+use sha2::{Digest, Sha256};
 
 use super::{
     blocks::Tip,
@@ -43,6 +44,16 @@ pub(crate) struct Found {
 
 /// Takes a row, or returns `false` to end the walk before it.
 type Take<'a> = &'a mut dyn FnMut(Found) -> bool;
+
+impl Selection<'_> {
+    /// The same at every replica. `until` is no part of it, because a cursor does not pass that time.
+    pub(super) fn digest(&self) -> u64 {
+        let reference = if let Facet::Reference(text) = self.facet { Some(text) } else { None };
+        let parts = (&self.scopes, reference, self.asset, self.counterparty, self.since_ms);
+        let hash = Sha256::digest(serde_json::json!(parts).to_string());
+        u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes"))
+    }
+}
 
 impl View {
     pub(crate) fn has_account(&self, key: &PublicKey) -> Result<bool> {

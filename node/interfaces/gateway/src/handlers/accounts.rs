@@ -197,8 +197,11 @@ fn listed(call: &Call<'_>, limit: usize) -> Result<NameList, Rejection> {
         let why = "must be the beginning of a name, such as `customers:`";
         return Err(Rejection::at("prefix", ErrorCode::ParamInvalid, why));
     }
-    call.service.directory.list(call, limit, |name| {
-        let mention = Mention { field: String::new(), role: Role::Holder, name: Some(name) };
-        name.starts_with(prefix) && call.authorize_also(&[mention]).is_ok()
-    })
+    call.service.directory.list(call, limit, |name| is_listed(call, name))
+}
+
+fn is_listed(call: &Call<'_>, name: &str) -> bool {
+    let mention = Mention { field: String::new(), role: Role::Holder, name: Some(name) };
+    name.starts_with(call.parameters.text("prefix").unwrap_or_default())
+        && call.authorize_also(&[mention]).is_ok()
 }

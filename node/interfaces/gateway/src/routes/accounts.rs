@@ -31,6 +31,12 @@ const ACCOUNTS_OF_PAGE: Field = optional(
     "The most accounts of a page; add up the pages. Without it, one answer has up to 10,000 accounts",
 );
 
+pub(super) const ERASED_NAMES: Field = optional(
+    "erased_names",
+    NUMBER,
+    "How often this gateway has erased a name. The answer lacks those accounts, unless they were opened again",
+);
+
 const FINAL_UNTIL: Field = Field {
     description: "The last day or time that counts. The ledger must have a later block",
     ..UNTIL
@@ -65,6 +71,7 @@ const SUM: Schema = Schema { name: "BalanceSum", fields: &[
 const SUMS: Schema = Schema { name: "BalanceSums", fields: &[
     items(List(&Object(&SUM))),
     required("accounts", NUMBER, "How many accounts were added up"),
+    ERASED_NAMES,
     optional("height",   NUMBER, "The block at which all pages are true; left out with `until`, and on shards"),
     NEXT,
 ]};

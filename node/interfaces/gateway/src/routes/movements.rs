@@ -1,12 +1,12 @@
 //! The feed of movements, and its sums.
 
-use super::*;
+use super::{accounts::ERASED_NAMES, *};
 use crate::handlers::accounts::movements;
 
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/listMovements", path: "/v1/movements", summary: "What the grant's accounts have paid and received, the oldest first",
-        parameters: &[OF_ACCOUNT, PREFIX, OF_ASSET, COUNTERPARTY, COUNTERPARTY_ADDRESS, REFERENCE, SINCE, UNTIL, LIMIT, PLACE, REWIND],
+        parameters: &[OF_ACCOUNT, PREFIX, OF_ASSET, COUNTERPARTY, COUNTERPARTY_ADDRESS, REFERENCE, SINCE, UNTIL, LIMIT, PLACE, REWIND, SELECTION],
         answer: Object(&PAGE), handler: Direct(movements::list), ..GET },
     Route { label: "gateway/sumMovements", path: "/v1/movements/sums", summary: "The sums of those movements, by counterparty and asset",
         parameters: &[OF_ACCOUNT, PREFIX, OF_ASSET, COUNTERPARTY, COUNTERPARTY_ADDRESS, SINCE, UNTIL, LIMIT, CURSOR],
@@ -26,6 +26,11 @@ const COUNTERPARTY_ADDRESS: Field =
 const REFERENCE: Field =
     optional("reference", Text, "Only movements with exactly this `metadata.reference`");
 const PLACE: Field = optional("cursor", Text, "`cursor` or `next` of an earlier page, or `now`");
+const SELECTION: Field = optional(
+    "selection",
+    Text,
+    "After `SELECTION_CHANGED`, the value that it names: goes on with the present accounts and filters",
+);
 const REWIND: Field = optional(
     "rewind",
     Word("Rewind", &["true"]),
@@ -70,7 +75,7 @@ const RESTORED: Schema = Schema { name: "Restored", fields: &[
 
 #[rustfmt::skip]
 const PAGE: Schema = Schema { name: "MovementPage", fields: &[
-    items(List(&Object(&MOVEMENT))), NEXT,
+    items(List(&Object(&MOVEMENT))), NEXT, ERASED_NAMES,
     required("cursor",   Text,    "The place after this page. Keep it, and ask with it later for new movements"),
     optional("final",    Boolean, "With `until`: false while the period can still get further movements"),
     optional("unseen",   Boolean, "With `reference`: true if the period has sealed references that this credential may be unable to open"),
@@ -87,4 +92,4 @@ const SUM: Schema = Schema { name: "MovementSum", fields: &[
 ]};
 
 const SUM_PAGE: Schema =
-    Schema { name: "MovementSumPage", fields: &[items(List(&Object(&SUM))), NEXT] };
+    Schema { name: "MovementSumPage", fields: &[items(List(&Object(&SUM))), NEXT, ERASED_NAMES] };

@@ -61,9 +61,10 @@ impl Directory {
         Ok((!known.are_too_many).then(|| Arc::clone(&known.entries)))
     }
 
-    pub(super) fn entry_in(&self, output: &Output) -> Result<Entry> {
+    pub(super) fn entry_in(&self, client: &Client, output: &Output) -> Result<Entry> {
         // A statement is never listed without its metadata, unless it is erased.
-        let name = output.metadata.as_ref().map_or(Ok(None), |it| self.name_in(it.get()))?;
+        let name =
+            output.metadata.as_ref().map_or(Ok(None), |it| self.name_in(client, it.get()))?;
         Ok(Entry {
             id: output.output.transaction_id,
             height: output.created.height,
@@ -86,7 +87,7 @@ impl Directory {
             let outputs = pages.next().transpose()?.map(|page| page.items);
             let count = outputs.as_ref().map_or(0, |outputs| outputs.partition_point(is_new));
             for output in outputs.iter().flatten().take(count) {
-                new.push(self.entry_in(output)?);
+                new.push(self.entry_in(client, output)?);
             }
             if known.entries.len() + new.len() > ENTRIES_MAX {
                 break;

@@ -107,7 +107,7 @@ impl Directory {
         while let Some(page) = pages.next().transpose()? {
             let outputs = page.items.iter().filter(|it| heights.contains(&it.created.height));
             let entries =
-                outputs.map(|output| self.entry_in(output)).collect::<Result<Vec<_>>>()?;
+                outputs.map(|output| self.entry_in(client, output)).collect::<Result<Vec<_>>>()?;
             let mut names = Vec::new();
             self.add_names(client, &entries, &wanted, &mut names)?;
             visit(names)?;
@@ -134,8 +134,11 @@ impl Directory {
         let mut names = Vec::new();
         for page in client.outputs(query).at_least(current).take(PAGES_MAX) {
             let page = page?;
-            let entries =
-                page.items.iter().map(|it| self.entry_in(it)).collect::<Result<Vec<_>>>()?;
+            let entries = page
+                .items
+                .iter()
+                .map(|it| self.entry_in(client, it))
+                .collect::<Result<Vec<_>>>()?;
             if let Some(entries) = following(&entries, position.after) {
                 self.add_names(client, entries, wanted, &mut names)?;
                 // Names of earlier pages are fewer than the limit, so the last one that stays is of this page.

@@ -62,6 +62,18 @@ impl Directory {
         Ok(Arc::clone(&self.secret_of(client, ADMINISTRATOR)?.keys.administrator))
     }
 
+    /// Fails unless it has every secret that has been in force.
+    pub(super) fn check_secrets(&self, client: &Client) -> Result<()> {
+        client.current_height()?;
+        let keepers = client.successors(&self.keys.keeper.public())?.successors;
+        let all = self.all_keys();
+        if keepers.iter().all(|keeper| all.iter().any(|keys| keys.keeper.signer() == keeper.key)) {
+            Ok(())
+        } else {
+            Err(TermsError::SecretMissing.into())
+        }
+    }
+
     pub(super) fn all_keys(&self) -> RwLockReadGuard<'_, Vec<Arc<DirectoryKeys>>> {
         self.all_keys.read().unwrap_or_else(PoisonError::into_inner)
     }

@@ -41,6 +41,8 @@ pub(crate) fn list(call: &Call<'_>) -> Answer {
         Some(text) => view.resume(text, call.ledger.all(), call.parameters.has("rewind"))?,
         None => (view.start(), Vec::new()),
     };
+    cursor.keep_to(&selection, call.parameters.text("selection"))?;
+    let erased = check_whole(call, &selection)?;
     let has_unseen = has_unseen(call, &view, &selection)?;
     let mut items = Vec::new();
     let mut bytes = 0;
@@ -60,6 +62,7 @@ pub(crate) fn list(call: &Call<'_>) -> Answer {
         .optional_text("next", (!has_ended).then(|| cursor.to_string()))
         .text("cursor", &cursor)
         .optional_json("final", is_final.map(|it| it.to_string()))
+        .optional_json("erased_names", erased)
         .flag("unseen", has_unseen);
     if !restored.is_empty() {
         let shown = restored.into_iter().map(|it| {
@@ -106,9 +109,6 @@ fn scopes<'a>(call: &'a Call<'_>) -> Result<Vec<&'a str>, Rejection> {
         }
         (account, prefix) => account.or(prefix).unwrap_or_default(),
     };
-    let covers = |outer: &str, inner: &str| {
-        outer == inner || (outer.is_empty() || outer.ends_with(':')) && inner.starts_with(outer)
-    };
     let mut shared = BTreeSet::new();
     for granted in call.permitted_accounts() {
         shared.extend(covers(granted, wanted).then_some(wanted));
@@ -122,6 +122,15 @@ fn scopes<'a>(call: &'a Call<'_>) -> Result<Vec<&'a str>, Rejection> {
     let mut scopes = Vec::from_iter(shared);
     scopes.dedup_by(|inner, outer| covers(outer, inner));
     Ok(scopes)
+}
+
+fn covers(outer: &str, inner: &str) -> bool {
+    outer == inner || (outer.is_empty() || outer.ends_with(':')) && inner.starts_with(outer)
+}
+
+fn check_whole(call: &Call<'_>, selection: &Selection<'_>) -> Result<Option<String>, Rejection> {
+    let is_selected = |name: &str| selection.scopes.iter().any(|scope| covers(scope, name));
+    call.service.directory.check_whole(call, is_selected)
 }
 
 fn counterparty(call: &Call<'_>) -> Result<Option<PublicKey>, Rejection> {

@@ -9,7 +9,7 @@ use cairn_client::{
 };
 use parking_lot::Mutex;
 
-use super::{Answer, Funds, Moment, fields_of, limit, listed};
+use super::{Answer, Funds, Moment, fields_of, is_listed, limit, listed};
 use crate::{
     call::Call,
     ledger::Ledger,
@@ -46,6 +46,7 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
         let why = "is needed, because there are too many accounts for one sum: add up the pages";
         return Err(Rejection::at("limit", ErrorCode::ParamInvalid, why));
     }
+    let erased = call.service.directory.check_whole(call, |name| is_listed(call, name))?;
     // Each shard has its own heights.
     let has_height = call.client.shard_name().is_none() && past.is_none();
     let height = has_height.then_some(list.height);
@@ -65,6 +66,7 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
         Object::default()
             .list("items", sums.into_inner().into_iter().map(item).collect())
             .json("accounts", &list.names.len())
+            .optional_json("erased_names", erased)
             .optional_json("height", height.map(|height| height.to_string()))
             .optional_text("next", list.next.map(|next| next.to_string())),
     ))

@@ -8,7 +8,7 @@ use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 use cairn_base::{backoff::jitter, terminal::harmless};
 use cairn_feed::{Reporter, Request, SinkError, Transport};
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
+use serde_json::value::{RawValue, to_raw_value};
 use tokio::time::sleep;
 
 use super::{
@@ -47,6 +47,8 @@ struct Page {
     cursor: String,
     #[serde(default)]
     restored: Vec<Box<RawValue>>,
+    #[serde(default)]
+    erased_names: u64,
 }
 
 #[derive(Deserialize)]
@@ -86,6 +88,9 @@ impl Movements<'_> {
         } else {
             (self.settings.from == Start::Now).then(|| "now".to_owned())
         };
+        let erased_path = directory.join("erased-names.json");
+        let has_told = erased_path.try_exists().map_err(failed(&erased_path))?;
+        let mut erased: u64 = if has_told { files::read_json(&erased_path)? } else { 0 };
         let mut rewind = self.rewind;
         loop {
             let page =
@@ -94,6 +99,18 @@ impl Movements<'_> {
             for (at, data) in page.restored.iter().enumerate() {
                 let id = format!("restored-{at}-{}", cursor.as_deref().unwrap_or_default());
                 self.deliver(&endpoint, &id, "io.cairndb.chain.restored", None, data).await?;
+            }
+            // Only a restore lowers the number.
+            if page.erased_names > erased || !page.restored.is_empty() && page.erased_names < erased
+            {
+                erased = page.erased_names;
+                let data = to_raw_value(&serde_json::json!({ "erased_names": erased }));
+                let (id, data) = (format!("erased-names-{erased}"), data.map_err(SinkError::stop)?);
+                self.deliver(&endpoint, &id, "io.cairndb.names.erased", None, &data).await?;
+                retry(self.reporter, self.once, || {
+                    files::replace(&erased_path, erased.to_string())
+                })
+                .await?;
             }
             for data in &page.items {
                 let Movement { id, time } =
@@ -152,8 +169,8 @@ impl Movements<'_> {
                 (_, "LEDGER_RESTORED") => {
                     return Err(SinkError::stop(format!("{why}. Run the sink once with --rewind")));
                 }
-                // A key or its grant can be mended while the sink runs.
-                (401 | 403 | 408 | 429 | 500.., _) => faults.push(why),
+                // A key or its grant can be mended, and an account opened, while the sink runs.
+                (401 | 403 | 408 | 409 | 429 | 500.., _) => faults.push(why),
                 (_, "" | "NOT_FOUND") => {
                     return Err(SinkError::config(format!(
                         "{why}. With --movements, --url must name a gateway"

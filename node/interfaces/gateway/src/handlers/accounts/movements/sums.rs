@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cairn_client::{ErrorCode, ledger::ids::Hash};
 use sha2::{Digest, Sha256};
 
-use super::{Answer, PAGE_SIZE, limit, parties, select};
+use super::{Answer, PAGE_SIZE, check_whole, limit, parties, select};
 use crate::{
     call::Call,
     feed::Row,
@@ -72,7 +72,9 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
             .json("movements", movements)
     };
     let next = sums.keys().next_back().filter(|_| has_more).map(Hash::to_string);
-    Ok(Reply::page(sums.values().map(item).collect(), next))
+    let page = Object::default().list("items", sums.values().map(item).collect());
+    let erased = check_whole(call, &selection)?;
+    Ok(Reply::of(page.optional_text("next", next).optional_json("erased_names", erased)))
 }
 
 fn group(row: &Row) -> Hash {
