@@ -4,6 +4,7 @@ import base64
 import hashlib
 import hmac
 import json
+import re
 import signal
 import threading
 import unittest
@@ -294,6 +295,58 @@ class Movements(Case):
         self.assertEqual((len(rows), "carol" in json.dumps(rows)), (2, False))
         api.open("customers:carol")
         self.assertEqual(follow(api, cursor=cursor)[0], [row])
+
+    def test_sums_pages_and_the_webhook_tell_of_an_erased_name(self) -> None:
+        api = self.serve(self.config)
+        asset, sink = api.create("bank", "9"), [*self.webhook(api), "--movements"]
+        self.command(*sink)
+        pay(api, asset, "bank", "ann", "1")
+        paths = "balances", "movements", "movements/sums"
+        self.assertEqual([api.get(path).get("erased_names") for path in paths], [None] * 3)
+        api.post("accounts/ann/erase-name", {"leave_shares": True})
+        fresh = self.serve(self.config, 1)
+        self.assertEqual([it.get(path).get("erased_names") for it in (api, fresh) for path in paths], [1] * 6)
+        for _ in range(2):
+            self.command(*sink)
+        told = [it["data"] for it in Receiver.events if it["type"] == "io.cairndb.names.erased"]
+        self.assertEqual(told, [{"erased_names": 1}])
+
+    def test_no_sum_or_page_lacks_an_account_with_a_key_file(self) -> None:
+        address = self.command("key", "new", f"--out={self.config.with_name('own.key')}")["address"]
+        self.config.write_text(self.config.read_text() + '[accounts]\nown = "own.key"\n')
+        api, theirs = self.serve(self.config), self.serve(configure(self.stack), 1)
+        self.assertEqual(api.get("balances")["items"], [])
+        theirs.create("bank", "7", to_address=address)
+        for path in "balances", "movements", "movements/sums":
+            self.assertEqual(api.ask("GET", path).problem[:2], (409, "NOT_POSSIBLE"))
+            self.assertEqual(api.get(f"{path}?prefix=customers:")["items"], [])
+        api.open("own")
+        self.assertEqual((api.get("balances")["items"][0]["amount"], listed(api, "")), ("7", [("own", "7")]))
+
+    def test_a_cursor_passes_no_movement_while_its_grant_or_its_filter_is_another(self) -> None:
+        config = configure(self.stack, GRANTS)
+        keys = [self.command("key", "api", "--name", name) for name in ("admin", "shop", "books")]
+        config.with_name("api-keys.toml").write_text("\n".join(key["line"] for key in keys))
+        mistyped = config.with_name("mistyped.toml")
+        mistyped.write_text(config.read_text().replace('"till"', '"tlil"'))
+        port = self.serve(config).port
+        admin, shop = Caller(port, keys[0]["key"]), Caller(port, keys[1]["key"])
+        narrower, cursor = Caller(self.serve(mistyped, 1).port, keys[1]["key"]), follow(shop)[1]
+        asset = admin.create("till", "9")
+        for api, query in (narrower, ""), (shop, f"&asset={asset}"):
+            refusal = api.ask("GET", f"movements?cursor={cursor}{query}")
+            self.assertEqual(refusal.problem, (409, "SELECTION_CHANGED", "cursor"))
+        self.assertEqual(brief(follow(shop, cursor=cursor)[0]), [("till", "9")])
+
+    def test_a_webhook_changes_its_selection_only_when_it_is_told_to(self) -> None:
+        api = self.serve(self.config)
+        asset, sink = api.create("bank", "9"), self.webhook(api)
+        self.command(*sink, "--movements")
+        pay(api, asset, "bank", "customers:1", "1")
+        narrower = "--movements=prefix=customers:"
+        [accepted, *_] = re.findall("selection=[0-9a-f]+", run(*sink, narrower).stderr)
+        self.assertEqual(self.command(*sink, f"{narrower}&{accepted}")["delivered"], 1)
+        self.assertEqual(self.command(*sink, narrower)["delivered"], 0)
 
     def test_a_page_asks_the_ledger_as_often_with_many_accounts_as_with_few(self) -> None:
         api = self.serve(self.config)

@@ -1,5 +1,6 @@
 """A gateway changes its secret, moves an account to a signer, and reloads its grants while it serves."""
 
+import hmac
 import json
 import secrets
 import signal
@@ -15,6 +16,7 @@ from gateways import BASE_PORT, Caller, Json, Ledger, Replica, configure, metric
 from sharded import ShardedLedger, ShardedReplica
 
 PORT = BASE_PORT + 170
+BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 
 
 def payment(asset: str, payer: str, to: str, amount: str = "1") -> Json:
@@ -45,6 +47,17 @@ def is_replaced(port: int, account: Json) -> bool:
     return bool(request(port, "GET", f"/api/v2/accounts/{account['public_key']}/signer").json["successors"])
 
 
+def keeper_of(secret: Path) -> str:
+    """The private key that keeps the names."""
+    node = hmac.digest(b"ed25519 seed", bytes.fromhex(secret.read_text()), "sha512")
+    for index in 9980, 2, 0:
+        node = hmac.digest(node[32:], b"\0" + node[:32] + (index + 2**31).to_bytes(4), "sha512")
+    number, text = int.from_bytes(node[:32]), ""
+    while number:
+        number, text = number // 58, BASE58[number % 58] + text
+    return "1" * (32 - len(node[:32].lstrip(b"\0"))) + text
+
+
 class Secrets(unittest.TestCase):
     ledger: Ledger
 
@@ -69,6 +82,11 @@ class Secrets(unittest.TestCase):
         file = self.config.with_name(f"{name}.key")
         run("gateway", "export", name, f"--out={file}", f"--config={self.first_config}")
         return file
+
+    def new_key(self, file: str) -> Json:
+        """Returns the request that moves an account to it."""
+        made = json.loads(run("key", "new", "--out", self.config.with_name(file), "-o", "json").stdout)
+        return {"public_key": made["public_key"]}
 
     def test_two_changes_keep_addresses_names_seals_and_used_keys(self) -> None:
         api, other = self.api, self.other
@@ -174,8 +192,7 @@ class Secrets(unittest.TestCase):
     def test_an_account_moves_to_a_key_file_and_stays_there(self) -> None:
         body = payment(self.asset, "bank", "ann")
         paid = self.api.post("transfers", body, "first")
-        made = json.loads(run("key", "new", "--out", self.config.with_name("own.key"), "-o", "json").stdout)
-        signer = {"public_key": made["public_key"]}
+        signer = self.new_key("own.key")
         self.assertEqual(self.api.ask("POST", "accounts/bank/signer", signer).problem[::2], (400, "public_key"))
         rewrite(self.config, self.config.read_text() + '[successors]\nbank = ["own.key"]\n', *self.replicas)
         self.other.post("transfers", body)
@@ -186,7 +203,62 @@ class Secrets(unittest.TestCase):
         self.assertEqual(self.other.post("transfers", body, "first"), paid)
         self.other.post("transfers", body)
         path = f"/api/v2/accounts/{self.api.open('bank')['public_key']}/signer"
-        self.assertEqual(request(PORT, "GET", path).json["signer"], made["public_key"])
+        self.assertEqual(request(PORT, "GET", path).json["signer"], signer["public_key"])
+
+    def test_without_a_middle_signer_no_sealed_reference_pays_twice(self) -> None:
+        signers, start = [self.new_key(file) for file in ("1.key", "2.key")], self.config.read_text()
+        rewrite(self.config, start + '[successors]\nbank = ["1.key", "2.key"]\n', *self.replicas)
+        self.api.post("accounts/ann/reader-key", {})
+        plain = payment(self.asset, "bank", "ann")
+        sealed = plain | {"metadata": {"reference": "R-1"}, "seal": [{"field": "reference", "readers": ["ann"]}]}
+        self.api.post("events?issuer=bank&id_fields=seq", {"seq": 1})
+        self.api.post("accounts/bank/signer", signers[0])
+        paid = self.api.post("transfers", sealed, "R-1")
+        self.api.post("accounts/bank/signer", signers[1])
+        self.assertEqual(self.other.post("transfers", sealed, "R-1"), paid)
+
+        self.first_config.write_text(start + '[successors]\nbank = ["2.key"]\n')
+        lacking = Caller(self.serve(self.first_config, 2).port)
+        self.assertIn("lacks a former key", lacking.ask("POST", "transfers", sealed, "R-1").text)
+        lacking.post("transfers", plain)
+        lacking.post("events?issuer=bank&id_fields=seq", {"seq": 1})
+        self.assertEqual(lacking.balances(self.asset, "ann"), ["2"])
+        self.assertEqual(len(lacking.get("accounts/bank/balances")["items"]), 2, "the asset and one event")
+
+    def test_two_accounts_cannot_share_a_successor(self) -> None:
+        signer, start = self.new_key("own.key"), self.config.read_text()
+        for more in 'shop = ["own.key"]\n', '[accounts]\nshop = "own.key"\n':
+            self.first_config.write_text(f'{start}[successors]\nbank = ["own.key"]\n{more}')
+            refusal = run("gateway", "export", "x", f"--out={self.config}.key", f"--config={self.first_config}")
+            self.assertIn("a key of its own", refusal.stderr)
+        rewrite(self.config, f'{start}[successors]\nbank = ["own.key"]\nshop = ["own.key"]\n', *self.replicas)
+        self.assertEqual(self.api.ask("POST", "accounts/bank/signer", signer).problem[::2], (400, "public_key"))
+
+    def test_an_entry_that_no_secret_opens_blocks_nothing(self) -> None:
+        keeper = self.config.with_name("keeper.key")
+        keeper.touch(0o600)
+        keeper.write_text(keeper_of(self.config.with_name("gateway.secret")))
+        about = json.loads(run("key", "show", keeper, "-o", "json").stdout)["public_key"]
+        junk = ["--name=x", '--metadata={"encrypted":"00"}', "--idempotency-key=junk"]
+        made = run("attest", "key", about, *junk, f"--key={keeper}", f"--url={self.ledger.urls}")
+        self.assertEqual(made.returncode, 0, made.stderr)
+        self.assertEqual(self.api.post("secret-changes", add_secret(self.config, *self.replicas))["accounts"], 1)
+        self.assertEqual((self.other.get("balances")["accounts"], len(self.other.get("movements")["items"])), (1, 1))
+
+    def test_a_use_of_an_allowance_that_a_move_overtakes_is_signed_by_the_spender(self) -> None:
+        signer = self.new_key("shop.key")
+        self.new_key("bank.key")
+        more = '[successors]\nbank = ["bank.key"]\nshop = ["shop.key"]\n'
+        rewrite(self.config, self.config.read_text() + more, *self.replicas)
+        terms = {"owner": "bank", "spender": "shop", "asset": self.asset, "amount": "5"}
+        allowance = self.api.post("allowances", terms | {"until": "2999-01-01T00:00:00Z"})["id"]
+        use = {"by": "shop", "amount": "1", "to": "ann"}
+        self.api.post(f"allowances/{allowance}/transfers", use)
+        self.other.post("accounts/shop/signer", signer)
+        writes = {"atomic": False, "writes": [{"use_allowance": use | {"id": allowance}}]}
+        answer = self.api.post("writes", writes)
+        self.assertEqual(answer["failed"], 0, answer)
+        self.assertEqual(self.api.get("accounts/bank/allowances")["items"][0]["used"], "2")
 
     def test_grants_are_reloaded_and_a_mistake_keeps_no_revoked_one(self) -> None:
         def grant(name: str, accounts: str = "*") -> str:
