@@ -167,6 +167,8 @@ class Player:
         self.ledger.replace(file.rename(self.folder / f"{step['by']}_old.key"), file)
         if step.get("forgets"):
             file.write_text(re.sub(r"former: .*\n", "", file.read_text()))
+        if step.get("forgets_last"):
+            file.write_text(re.sub(r"former: .*\n(?!former: )", "", file.read_text()))
 
     def create_signed(self, step: Step) -> None:
         """Create an asset in any protocol, past the client that is tested."""

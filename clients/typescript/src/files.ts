@@ -36,7 +36,7 @@ export async function verifyFile(
     !found.erased &&
     found.terms.files?.some((it) => it.size === file.size && it.sha256 === file.sha256) &&
     (!asset || found.asset === asset || (signer && Object(found.terms.about).asset === asset)) &&
-    (!signer || found.signerFor(signer))
+    (!signer || hasSigned(found, signer))
   await client.currentHeight()
   if (asset) await creation(client, asset)
   const receipts: Receipt[] = []
@@ -54,6 +54,12 @@ export async function verifyFile(
   throw new Rejected('this file was changed, revoked, or never attached for this asset and signer', {
     code: 'NOT_FOUND',
   })
+}
+
+/** The use of an allowance is signed by its spender, and not by the owner. */
+function hasSigned(found: Signed, key: PublicKey): boolean {
+  const { allowance } = Object(found.terms)
+  return allowance ? allowance.spender === key : Boolean(found.signerFor(key))
 }
 
 async function receiptOf(client: Client, found: Signed, trust: Trust, allowStopped: boolean): Promise<Receipt> {

@@ -3,7 +3,6 @@ import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { bytesToHex, concatBytes, randomBytes, utf8ToBytes } from '@noble/hashes/utils.js'
 import { base58, bech32m } from '@scure/base'
-import { PaymentError } from './errors.js'
 import { Recent } from './memory.js'
 import { PrivateKey, verify } from './platform.js'
 
@@ -104,14 +103,6 @@ export async function signatureBy(signer: Signer, message: Uint8Array): Promise<
 /** The public key that verifies its signatures. */
 export function ownKeyOf(signer: Signer): PublicKey {
   return signer.ownKey ?? signer.publicKey
-}
-
-/** Throws for a successor that cannot tell whether a former key has made a write that only its secret finds. */
-export function checkFormerKeys(signer: Signer): void {
-  if (ownKeyOf(signer.former?.[0] ?? signer) === signer.publicKey) return
-  const cause = `this key lacks a former key of ${signer.publicKey}, so it cannot tell whether that has made this write`
-  const remedy = 'add the former keys, or use an idempotency key that is no sealed value'
-  throw new PaymentError(`${cause}: ${remedy}`, { code: 'FORMER_KEY_MISSING' })
 }
 
 /** The signature for its address. That of a successor covers the address, and has its own key appended. */

@@ -3,7 +3,8 @@ import { bytesToHex } from '@noble/hashes/utils.js'
 import { allOf, type Condition, keysOf } from './conditions.js'
 import type { WriteOptions } from './create.js'
 import { hasCode, InvalidAnswer, MoveError, PaymentError, unlessAbsent } from './errors.js'
-import { keyBytes, type PublicKey } from './keys.js'
+import { formsOf, hasUsedAny } from './idempotency.js'
+import { keyBytes, type PublicKey, type Signer } from './keys.js'
 import { link } from './links.js'
 import { checkedWrite, checkOptions, deadlineMs } from './options.js'
 import { Payment, type Transfer } from './payment.js'
@@ -61,6 +62,7 @@ export function checkedMove(move: Move): Move & { idempotencyKey: string } {
 export async function lock(
   client: Reads,
   move: Move,
+  payer: Signer,
   keys: PublicKey[],
   pay: (transfer: Transfer, term: MoveTerm) => Promise<Sent>,
 ): Promise<Moved> {
@@ -70,7 +72,13 @@ export async function lock(
   const read = async (at: Reads) => (await link(at, toLedger)).link
   const found = await agreed(client, `the link ${toLedger}`, read, (it) => it.chain)
   const { name, chain, cap } = found
-  if (!found.shard) await checkNotReplaced(client, keysOf(transfer.to))
+  if (!found.shard) {
+    await checkNotReplaced(client, keysOf(transfer.to)).catch(async (error) => {
+      // An earlier call may have locked the shares before the replacement.
+      const forms = hasCode(error, 'KEY_REPLACED') ? await formsOf(client, payer, transfer.idempotencyKey) : []
+      if (!(await hasUsedAny(client, payer.publicKey, forms))) throw error
+    })
+  }
   const term = {
     to: chain,
     output: 0,

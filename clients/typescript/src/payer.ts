@@ -6,13 +6,14 @@ import { hasCode, OutcomeUnknown, PaymentError, ShardError } from './errors.js'
 import { withoutTerms } from './fields.js'
 import { findEarlier, formsOf, hasUsedAny, shardThatUsed, useOf } from './idempotency.js'
 import { canonical } from './json.js'
-import { checkFormerKeys, publicKeys, type Signer } from './keys.js'
+import { publicKeys, type Signer } from './keys.js'
 import { Payment, type Transfer } from './payment.js'
 import { Prepared } from './prepared.js'
 import { derived, hasData } from './protection.js'
 import { Call, type Queue, withQueue } from './queue.js'
 import type { Reads } from './reads.js'
 import { type Sent, Submission, sentOf } from './sending.js'
+import { checkFormerKeys } from './successors.js'
 import { voucherId, withTerms } from './terms.js'
 import { abortable } from './waiting.js'
 
@@ -157,7 +158,7 @@ async function payNamed(payment: Payment, signers: [Signer, ...Signer[]]): Promi
 /** Sends a statement, or a transfer of named outputs, so that a repetition finds it in spite of salt and envelopes. */
 export async function sendNamed(client: Reads, { clear, protection }: Template, signers: [Signer, ...Signer[]]) {
   const isStatement = Boolean(clear.terms.about)
-  if (isStatement) checkFormerKeys(signers[0])
+  if (isStatement) await checkFormerKeys(client, signers[0])
   const once = isStatement || hasData(clear.fields) ? await derivedOnce(client, clear, signers[0]) : undefined
   const idempotency =
     once && (isStatement || protection.readers.size > 0) ? { key: once.key, payer: signers[0].publicKey } : undefined

@@ -6,7 +6,7 @@ import { isDrafted, markDrafted } from './drafts.js'
 import { PaymentError, unlessPruned, unlessStoreUnavailable } from './errors.js'
 import { checkUnusedElsewhere, concealedForm, findEarlier, formsOf, hasUsedAny, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
-import { bareKey, checkFormerKeys, type PublicKey, type Signer } from './keys.js'
+import { bareKey, type PublicKey, type Signer } from './keys.js'
 import {
   checkedWrite,
   checkNoName,
@@ -23,6 +23,7 @@ import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.
 import { change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
+import { checkFormerKeys } from './successors.js'
 import { idempotencyKey, type Metadata, randomSalt, type Terms, withTerms } from './terms.js'
 import {
   AMOUNT_MAX,
@@ -130,7 +131,7 @@ export class Payment {
     )
     if (!text || !concealed || !how.signer) return payment
     const isSealed = payment.protection.sealsText(text)
-    if (isSealed) checkFormerKeys(how.signer)
+    if (isSealed) await checkFormerKeys(client, how.signer)
     payment.#addConcealedKey(concealed, isSealed)
     return payment
   }

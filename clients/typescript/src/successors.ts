@@ -2,7 +2,7 @@
 import type { Api } from './api.js'
 import { PaymentError, unlessPruned } from './errors.js'
 import { route } from './http.js'
-import type { PublicKey } from './keys.js'
+import { ownKeyOf, type PublicKey, type Signer } from './keys.js'
 import { agreed, type Reads } from './reads.js'
 import type { Signed } from './signed.js'
 
@@ -18,6 +18,19 @@ export async function checkNotReplaced(client: Reads, receivers: readonly Public
     const remedy = 'move them to a key that is not replaced, and keep the idempotency key'
     throw new PaymentError(`${cause}: ${remedy}`, { code: 'KEY_REPLACED' })
   }
+}
+
+/** Throws for a successor that cannot tell whether a former key has made a write that only its secret finds. */
+export async function checkFormerKeys(client: Reads, signer: Signer): Promise<void> {
+  const [address, own] = [signer.publicKey, ownKeyOf(signer)]
+  if (own === address) return
+  await client.currentHeight()
+  const { successors } = await client.get<{ successors: { key: PublicKey }[] }>(route`accounts/${address}/signer`)
+  const chain = [address, ...successors.map((it) => it.key), own]
+  if (chain.slice(0, chain.indexOf(own)).every((key) => signer.former?.some((it) => ownKeyOf(it) === key))) return
+  const cause = `this key lacks a former key of ${address}, so it cannot tell whether that has made this write`
+  const remedy = 'add the former keys, or use an idempotency key that is no sealed value'
+  throw new PaymentError(`${cause}: ${remedy}`, { code: 'FORMER_KEY_MISSING' })
 }
 
 /** Whether two validators, or the only one, have committed a transaction, and so accepted its signers. */

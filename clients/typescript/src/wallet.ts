@@ -105,7 +105,8 @@ export class Wallet {
 
   /** Locks the shares of a move, and does not wait for their arrival. A refund goes to all keys together. */
   lock(move: Move): Promise<Moved> {
-    return lock(this.client, move, this.#keys, (transfer, term) => this.#pay(transfer, { move: term }))
+    const [payer] = this.#signers
+    return lock(this.client, move, payer, this.#keys, (transfer, term) => this.#pay(transfer, { move: term }))
   }
 
   /**

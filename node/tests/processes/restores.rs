@@ -22,8 +22,12 @@ fn a_restore_lists_what_it_takes_back() {
     let order = run(r#"asset create --class order --data {"name":"x"} --key shop.key"#);
     let order = text(&order, "asset_id");
     run(&format!("observer admit auditor {observer} --key validator-0/member.key"));
+    let give =
+        format!("asset allowance give {order} 1 --spender {observer} --deadline 1d --key shop.key");
+    let [revoked, _] = [(); 2].map(|()| text(&run(&give), "allowance_id").to_owned());
     let back_up = format!("backup create --to b --admin 127.0.0.1:{}", node.admin);
     let height = run(&back_up)["height"].clone();
+    run(&format!("asset allowance revoke {revoked} --key shop.key"));
     shell.says(&words(&format!("erase {order} --yes --key shop.key")));
     shell.says(&words("observer revoke auditor --key validator-0/member.key"));
     run("class create invoice --key shop.key");
@@ -36,7 +40,8 @@ fn a_restore_lists_what_it_takes_back() {
     assert_eq!(abandoned["erasures"][0]["targets"], json!([order]), "{abandoned}");
     assert_eq!(abandoned["revoked_observers"], json!([observer]));
     assert_eq!(abandoned["classes"], json!([{ "name": "invoice", "version": 1 }]));
-    assert_eq!((&abandoned["committed"], &abandoned["unread_blocks"]), (&json!(4), &json!(0)));
+    assert_eq!((&abandoned["committed"], &abandoned["unread_blocks"]), (&json!(5), &json!(0)));
+    assert_eq!(abandoned["revoked_allowances"], json!([revoked]));
     let [key, successor] = [10, 11].map(|seed| SigningKey::from_seed([seed; 32]).public());
     assert_eq!(abandoned["replacements"], json!([{ "key": key, "successor": successor }]));
     let said = shell.says(&words(&restore("two")));

@@ -43,7 +43,8 @@ def verify_file(
         files = [(attached["size"], attached["sha256"]) for attached in it.terms.get("files", ())]
         is_about = signer is not None and it.terms.get("about") == {"asset": asset}
         has_file = not it.erased and (file["size"], file["sha256"]) in files
-        return has_file and (asset in (None, it.asset) or is_about) and signer in (None, *it.signing_keys())
+        signers = [it.terms["allowance"]["spender"]] if "allowance" in it.terms else it.signing_keys()
+        return has_file and (asset in (None, it.asset) or is_about) and signer in (None, *signers)
 
     yield from session.current_height()
     if asset is not None:

@@ -11,7 +11,6 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 
 from . import base58, ed25519
 from .addresses import address_of, public_key
-from .errors import PaymentError
 
 # Transactions cannot contain a shorter public key. One key in half a million is shorter.
 _KEY_CHARACTERS_MIN = 43
@@ -105,16 +104,6 @@ def own_key(key: Signer) -> str:
 
 def former_keys(key: Signer) -> Sequence[Signer]:
     return getattr(key, "former", ())
-
-
-def check_former_keys(key: Signer) -> None:
-    """Fails for a successor that cannot tell whether a former key has made a write that only its secret finds."""
-    if own_key([*former_keys(key), key][0]) != key.public:
-        cause = (
-            f"this key lacks a former key of {key.public}, so it cannot tell whether that has made this write"
-        )
-        remedy = "add the former keys, or use an idempotency key that is no sealed value"
-        raise PaymentError(f"{cause}: {remedy}", "FORMER_KEY_MISSING")
 
 
 def signature_for(key: Signer, message: bytes) -> bytes:

@@ -14,7 +14,7 @@ from .canonical import Json, checked_id
 from .conditions import Condition, all_of, checked_condition, keys_of
 from .effects import Flow, Sleep
 from .errors import CairnError, MoveError, NotFound, PaymentError, Rejected, Transient
-from .idempotency import random_key
+from .idempotency import forms_of, has_used_any, random_key
 from .keys import Signer
 from .payments import Transfer, payment_of
 from .response import answer_of
@@ -93,7 +93,13 @@ def lock(session: Session, move: Move, owner: Signer, *more: Signer) -> Flow[Mov
         link = found["link"]
         name, link["chain"] = str(link["name"]), checked_id(link["chain"])
         if not link.get("shard"):
-            yield from check_not_replaced(session, keys_of(move.to))
+            try:
+                yield from check_not_replaced(session, keys_of(move.to))
+            except PaymentError:
+                # An earlier call may have locked the shares before the replacement.
+                forms = yield from forms_of(session, owner, move.idempotency_key)
+                if not (yield from has_used_any(session, owner.public, forms)):
+                    raise
     sent = yield from _send_lock(session, move, dict(link), [owner, *more])
     try:
         with answer_of(session.url):

@@ -31,11 +31,12 @@ from .idempotency import (
     shard_that_used,
     with_key,
 )
-from .keys import Signer, check_former_keys
+from .keys import Signer
 from .protection import Protection, has_data, protection_of
 from .seal_paths import Seal
 from .sending import Sent, Submission, committed, sign
 from .session import Session, check_future
+from .successors import check_former_keys
 from .terms import Deadline, Draft, key_of, metadata_of, own_metadata, recipients, unix_ms
 from .transaction import (
     TERMS,
@@ -395,7 +396,7 @@ def payment_of(
         transfer, wallet, shares, protection.content["metadata"], protection, ledger_ms, other_key
     )
     if signer and forms and protection.seals_text(forms[0]):
-        check_former_keys(signer)
+        yield from check_former_keys(session, signer)
         # The hash of the text would confirm a guess of a sealed value.
         payment.metadata[TERMS]["idempotency"]["key"], payment.other_key = other_key, key_of(forms[0])
     return payment

@@ -11,10 +11,11 @@ from .creation import Create, create, sign_and_send, template
 from .effects import Flow
 from .errors import Pruned, Transient
 from .idempotency import Once, derived_once
-from .keys import Signer, check_former_keys
+from .keys import Signer
 from .response import SEARCH_OFF, answer_of
 from .sending import Sent
 from .session import Session, last_answer, with_query
+from .successors import check_former_keys
 from .terms import key_of
 from .transaction import TERMS, Prepared, Share
 
@@ -33,7 +34,7 @@ def attest(session: Session, about: str, content: Create, issuer: Signer) -> Flo
     if statement.idempotency_key is not None:
         return (yield from create(session, statement, issuer))
     clear, protection = yield from template(session, statement, issuer.public, issuer)
-    check_former_keys(issuer)
+    yield from check_former_keys(session, issuer)
     salt, key = yield from derived_once(session, clear, issuer)
     clear = clear.with_terms(idempotency={"key": key, "payer": issuer.public})
     once = Once(session, None, {TERMS: clear.terms}, protection, lambda it: it.outputs == clear.outputs)

@@ -1,9 +1,11 @@
 """Checks the signatures that other keys have made for an address. Anybody can make one, and only the ledger refuses it."""
 
 from collections.abc import Iterable
+from itertools import takewhile
 
 from .effects import Flow
 from .errors import PaymentError, Pruned
+from .keys import Signer, former_keys, own_key
 from .reads import transaction
 from .session import Session
 from .transaction import Parsed
@@ -21,6 +23,21 @@ def check_not_replaced(session: Session, receivers: Iterable[str]) -> Flow[None]
             cause = f"{key} is replaced here, but on the linked ledger the old key would spend the shares"
             remedy = "move them to a key that is not replaced, and keep the idempotency key"
             raise PaymentError(f"{cause}: {remedy}", "KEY_REPLACED")
+
+
+def check_former_keys(session: Session, key: Signer) -> Flow[None]:
+    """Fails for a successor that cannot tell whether a former key has made a write that only its secret finds."""
+    if (own := own_key(key)) == key.public:
+        return
+    yield from session.current_height()
+    successors = (yield from session.read(f"accounts/{key.public}/signer"))["successors"]
+    before = {key.public, *takewhile(own.__ne__, (it["key"] for it in successors))}
+    if before - set(map(own_key, former_keys(key))):
+        cause = (
+            f"this key lacks a former key of {key.public}, so it cannot tell whether that has made this write"
+        )
+        remedy = "add the former keys, or use an idempotency key that is no sealed value"
+        raise PaymentError(f"{cause}: {remedy}", "FORMER_KEY_MISSING")
 
 
 def is_committed(session: Session, found: Parsed) -> Flow[bool]:

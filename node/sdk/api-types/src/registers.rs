@@ -98,7 +98,7 @@ pub struct AssetState {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<schema::Id>)]
     pub withdrawn_parents: Vec<TransactionId>,
-    /// `true` if `frozen_parents` may lack some, because it has more than 256 ancestors, or one is pruned.
+    /// `true` if `frozen_parents` may lack some, because it has more than 256 ancestors, or one is pruned or on another shard.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub parents_unchecked: bool,
     /// The authority's last withdrawal of its shares, if none is left. Its metadata has the reason.

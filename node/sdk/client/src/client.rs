@@ -76,6 +76,7 @@ pub(crate) struct State {
     pub(crate) sender: Sender,
     pub(crate) joiner: Joiner,
     pub(crate) request_secrets: RequestSecrets,
+    pub(crate) predecessors: crate::replacements::Predecessors,
 }
 
 impl Client {

@@ -487,7 +487,7 @@ impl<'a> Creation<'a> {
         if derives {
             let secret = made.secret.ok_or(SealingError::NeedsSecret)?;
             if made.key.is_none() {
-                crate::check_former_keys(secret)?;
+                client.check_former_keys(secret)?;
             }
             let mut derived = made.protection.repeatable(&made.draft()?, &[secret], 0)?;
             derived.keys.extend(unsalted_key);

@@ -14,7 +14,7 @@ use crate::{
 pub struct AttachedBy {
     /// Only transactions of this asset. With a `signer`, its statements about the asset count too.
     pub asset: Option<TransactionId>,
-    /// Only transactions that this key has signed.
+    /// Only transactions that this key has signed. The use of an allowance is signed by its spender.
     pub signer: Option<PublicKey>,
     /// Only this transaction. The validator then needs no search index.
     pub transaction: Option<TransactionId>,
@@ -30,8 +30,12 @@ impl AttachedBy {
     fn takes(&self, found: &Parsed) -> bool {
         let about = found.terms().and_then(|it| it.about).filter(|_| self.signer.is_some());
         let mut signers = (0..found.inputs().len()).flat_map(|at| found.signers(at));
+        let has_signed = |key: PublicKey| match found.allowance_use() {
+            Some(used) => used.spender == key,
+            None => signers.any(|it| *it == key),
+        };
         self.asset.is_none_or(|it| it == found.asset() || about == Some(Subject::Asset(it)))
-            && self.signer.is_none_or(|key| signers.any(|it| *it == key))
+            && self.signer.is_none_or(has_signed)
     }
 }
 

@@ -125,7 +125,6 @@ pub use self::{
     groups::signed_unit,
     lineage::RecallRequest,
     moves::move_deadline,
-    replacements::check_former_keys,
     sealing::{Protection, Repeatable},
     terms::terms_in,
     unspent::{condition_of, output_condition},

@@ -1,7 +1,12 @@
 //! Replaces a key, and checks the signatures that other keys have made for an address.
 
+use std::{
+    collections::HashMap,
+    sync::{Mutex, PoisonError},
+};
+
 use cairn_api_types::signers::{PresentSigner, Successor};
-use cairn_keys::has_all_former_keys;
+use cairn_keys::{former_keys, has_all_former_keys};
 use cairn_ledger::{
     protocol::Protocol,
     refusal::Rule,
@@ -13,6 +18,12 @@ use crate::{
     Client, Condition, Error, Fault, Parsed, PaymentError, PublicKey, Query, Result, Share,
     SigningKey, TermsError, TransactionId, Wait,
 };
+
+/// The most successors whose predecessors a client remembers.
+const REMEMBERED_MAX: usize = 100_000;
+
+/// By address and successor, the successors before it on the ledger.
+pub(crate) type Predecessors = Mutex<HashMap<(PublicKey, PublicKey), Vec<PublicKey>>>;
 
 impl Client {
     /// Replaces `key` by `successor` for good, on all shards, and returns the id of the replacement. The address keeps
@@ -66,6 +77,43 @@ impl Client {
     /// The same with the replacements that have led to that key.
     pub fn successors(&self, address: &PublicKey) -> Result<PresentSigner> {
         self.read_object(&format!("/api/v2/accounts/{address}/signer"), Query::new())
+    }
+
+    /// Whether a key has all keys that have signed for its address before it. Only the ledger shows a gap in a file.
+    #[doc(hidden)]
+    pub fn has_former_keys(&self, key: &SigningKey) -> Result<bool> {
+        let (address, signer) = (key.public(), key.signer());
+        if address == signer || !has_all_former_keys(key) {
+            return Ok(address == signer);
+        }
+        let formers = Vec::from_iter(former_keys(key).iter().map(|former| former.signer()));
+        let has_all = |keys: &[PublicKey]| keys.iter().all(|it| formers.contains(it));
+        let known = || self.0.state.predecessors.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(before) = known().get(&(address, signer)) {
+            return Ok(has_all(before));
+        }
+        self.current_height()?;
+        let all = self.successors(&address)?.successors;
+        let before = Vec::from_iter(all.iter().map(|it| it.key).take_while(|it| *it != signer));
+        // Until it is a successor itself, others can come before it.
+        if before.len() < all.len() {
+            let mut known = known();
+            if known.len() >= REMEMBERED_MAX {
+                known.clear();
+            }
+            known.insert((address, signer), before.clone());
+        }
+        Ok(has_all(&before))
+    }
+
+    /// Fails for a successor that cannot tell whether a former key has made a write that only its secret finds.
+    #[doc(hidden)]
+    pub fn check_former_keys(&self, key: &SigningKey) -> Result<()> {
+        if self.has_former_keys(key)? {
+            Ok(())
+        } else {
+            Err(TermsError::FormerKeyMissing(key.public()).into())
+        }
     }
 
     /// Anybody can sign in the place of an address, so the only validator could invent such a transaction. This fails
@@ -133,16 +181,6 @@ impl Client {
             && admit(vec![statement.clone()]).iter().all(Result::is_ok)
             && chain == self.chain_for_terms()?;
         Ok(is_signed.then_some(statement))
-    }
-}
-
-/// Fails for a successor that cannot tell whether a former key has made a write that only its secret finds.
-#[doc(hidden)]
-pub fn check_former_keys(key: &SigningKey) -> Result<()> {
-    if has_all_former_keys(key) {
-        Ok(())
-    } else {
-        Err(TermsError::FormerKeyMissing(key.public()).into())
     }
 }
 

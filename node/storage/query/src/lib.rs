@@ -51,7 +51,7 @@ pub mod streams;
 mod visible;
 
 pub use checks::Checks;
-pub use lots::Retirement;
+pub use lots::{Ending, Retirement};
 pub use outline::Outline;
 pub use visible::KnownErasures;
 

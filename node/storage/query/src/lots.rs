@@ -10,7 +10,7 @@ use cairn_ledger::{
     register::REASON,
 };
 
-use crate::{AssetRange, Query, StoreError, origin::register_terms_in, unreadable};
+use crate::{AssetRange, Outline, Query, StoreError, origin::register_terms_in, unreadable};
 
 /// The most assets whose retirements are cached.
 const CACHED_MAX: usize = 16 * 1024;
@@ -30,8 +30,17 @@ pub struct Retirement {
     pub place: Place,
     /// Whether an authority has signed it, and not the owners.
     pub is_withdrawal: bool,
-    /// Whether all shares that had been issued were retired then. Moves do not count, so it is false for a voucher.
-    pub leaves_none: bool,
+}
+
+/// How an asset has been without shares on this ledger. No further issue undoes that.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Ending {
+    /// Its last withdrawal, if it has been without shares since its first one. It does not matter who has retired or
+    /// moved the last share.
+    pub withdrawal: Option<TransactionId>,
+    /// Whether all its shares have been on other ledgers or retired, and some have not returned. An authority may have
+    /// withdrawn them there.
+    pub is_elsewhere: bool,
 }
 
 /// The retirements of an asset up to its transaction at `last`.
@@ -39,7 +48,38 @@ pub struct Retirement {
 pub(crate) struct Retirements {
     last: Option<Place>,
     shares: i128,
+    /// How many of these shares have moved away.
+    away: i128,
     all: Vec<Retirement>,
+    has_withdrawal: bool,
+    /// The first block that has left no shares after a withdrawal.
+    ended: Option<Height>,
+    /// The blocks in which [`Ending::is_elsewhere`] has changed.
+    turns: Vec<Height>,
+}
+
+impl Retirements {
+    fn add(&mut self, outline: &Outline) {
+        let &Outline { id, place, is_withdrawal, .. } = outline;
+        self.last = Some(place);
+        self.shares += outline.issued_less_retired;
+        self.away += outline.moved_out;
+        if outline.retires {
+            self.all.push(Retirement { id, place, is_withdrawal });
+            self.has_withdrawal |= is_withdrawal;
+        }
+        let leaves_none = self.shares == self.away;
+        self.ended = self.ended.or((leaves_none && self.has_withdrawal).then_some(place.height));
+        let was_elsewhere = self.turns.len() % 2 == 1;
+        let is_elsewhere = self.away > 0 && (was_elsewhere || leaves_none);
+        if is_elsewhere != was_elsewhere {
+            self.turns.push(place.height);
+        }
+    }
+
+    fn up_to(&self, as_of: Height) -> &[Retirement] {
+        &self.all[..self.all.partition_point(|it| it.place.height <= as_of)]
+    }
 }
 
 impl Query {
@@ -49,6 +89,23 @@ impl Query {
         asset: TransactionId,
         as_of: Height,
     ) -> Result<Vec<Retirement>, StoreError> {
+        Ok(self.read_retirements(asset, as_of)?.up_to(as_of).to_vec())
+    }
+
+    /// The ending of such an asset.
+    pub fn ending(&self, asset: TransactionId, as_of: Height) -> Result<Ending, StoreError> {
+        let known = self.read_retirements(asset, as_of)?;
+        let has_ended = known.ended.is_some_and(|height| height <= as_of);
+        let withdrawal = known.up_to(as_of).iter().rfind(|it| has_ended && it.is_withdrawal);
+        let is_elsewhere = known.turns.partition_point(|height| *height <= as_of) % 2 == 1;
+        Ok(Ending { withdrawal: withdrawal.map(|it| it.id), is_elsewhere })
+    }
+
+    fn read_retirements(
+        &self,
+        asset: TransactionId,
+        as_of: Height,
+    ) -> Result<Arc<Retirements>, StoreError> {
         let mut known = self.retirements.lock().get(&asset).cloned().unwrap_or_default();
         let mut has_more = known.last.is_none_or(|last| last.height <= as_of);
         while has_more {
@@ -62,14 +119,7 @@ impl Query {
             self.store.prefetch(&places);
             let next = Arc::make_mut(&mut known);
             for place in places {
-                let outline = self.outline(place)?;
-                next.last = Some(place);
-                next.shares += outline.issued_less_retired;
-                if outline.retires {
-                    let (id, is_withdrawal) = (outline.id, outline.is_withdrawal);
-                    let leaves_none = next.shares == 0;
-                    next.all.push(Retirement { id, place, is_withdrawal, leaves_none });
-                }
+                next.add(&*self.outline(place)?);
             }
             let mut cache = self.retirements.lock();
             if cache.len() == CACHED_MAX {
@@ -77,19 +127,7 @@ impl Query {
             }
             cache.insert(asset, Arc::clone(&known));
         }
-        Ok(known.all.iter().take_while(|it| it.place.height <= as_of).copied().collect())
-    }
-
-    /// The last withdrawal of an asset, if the asset has been without shares since its first one. The order of
-    /// withdrawals and retirements does not matter, and no further issue undoes it.
-    pub fn final_withdrawal(
-        &self,
-        asset: TransactionId,
-        as_of: Height,
-    ) -> Result<Option<TransactionId>, StoreError> {
-        let all = self.retirements(asset, as_of)?;
-        let has_ended = all.iter().skip_while(|it| !it.is_withdrawal).any(|it| it.leaves_none);
-        Ok(all.iter().rfind(|it| has_ended && it.is_withdrawal).map(|it| it.id))
+        Ok(known)
     }
 
     /// The lot to whose recall a freeze belongs. A note in its reason counts only if its block had no such term yet.

@@ -44,6 +44,8 @@ pub struct Outline {
     pub is_withdrawal: bool,
     /// The shares that it creates or issues, less those that it retires.
     pub issued_less_retired: i128,
+    /// The shares that it locks for another ledger, less those that arrive or return by it.
+    pub moved_out: i128,
     /// The size of its JSON text.
     pub size_bytes: usize,
 }
@@ -81,12 +83,10 @@ fn parse(bytes: &[u8], place: Place) -> Result<Outline, StoreError> {
     let outputs = transaction.get("outputs").and_then(Value::as_array).unwrap_or_default();
     let amount_of = |output: &Value<'_>| output.get("amount")?.as_str()?.parse::<i128>().ok();
     let is_create = transaction.get("operation").and_then(Value::as_str) == Some("CREATE");
-    let issued: i128 = if is_create && terms.payout().is_none() {
-        outputs.iter().filter_map(amount_of).sum()
-    } else {
-        0
-    };
+    let created: i128 = if is_create { outputs.iter().filter_map(amount_of).sum() } else { 0 };
+    let paid_out = if terms.payout().is_some() { created } else { 0 };
     let retired = terms.retire.and_then(|index| amount_of(outputs.get(index as usize)?));
+    let locked = terms.lock.as_ref().and_then(|it| amount_of(outputs.get(it.output as usize)?));
     Ok(Outline {
         id,
         asset: transaction.get("asset").and_then(id_in).or(terms.paid_asset()).unwrap_or(id),
@@ -95,7 +95,8 @@ fn parse(bytes: &[u8], place: Place) -> Result<Outline, StoreError> {
         is_payout: terms.payout().is_some(),
         retires: terms.retire.is_some(),
         is_withdrawal: authority.is_some_and(|authority| authority.act == Power::Withdraw),
-        issued_less_retired: issued - retired.unwrap_or(0),
+        issued_less_retired: created - paid_out - retired.unwrap_or(0),
+        moved_out: locked.unwrap_or(0) - paid_out,
         parents: terms.parents,
         size_bytes: bytes.len(),
     })

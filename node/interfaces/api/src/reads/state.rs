@@ -77,6 +77,8 @@ struct Ancestor {
     creation: Arc<Outline>,
     frozen_by: Option<TransactionId>,
     is_withdrawn: bool,
+    /// Whether it may have been withdrawn on another shard.
+    is_elsewhere: bool,
     expires_ms: Option<u64>,
 }
 
@@ -323,7 +325,7 @@ impl StateReader {
             && self.is_complete()
             && query.rules_of_asset(asset)?.grants(Power::Withdraw)
         {
-            withdrawal = query.final_withdrawal(asset, as_of)?;
+            withdrawal = query.ending(asset, as_of)?.withdrawal;
         }
         Ok(Some(match withdrawal {
             Some(withdrawal) => End::Withdrawn(withdrawal),
@@ -365,9 +367,10 @@ impl StateReader {
                 break;
             }
             match self.cached_ancestor(query, id, as_of)? {
-                Some(Ancestor { creation, frozen_by, is_withdrawn, expires_ms }) => {
+                Some(Ancestor { creation, frozen_by, is_withdrawn, is_elsewhere, expires_ms }) => {
                     // The parents of a voucher stay at its home.
                     state.parents_unchecked |= creation.is_payout && self.has_status();
+                    state.parents_unchecked |= is_elsewhere;
                     if let Some(freeze) = frozen_by {
                         state.frozen_parents.push(FrozenParent::new(id, freeze));
                     }
@@ -417,16 +420,20 @@ impl StateReader {
             Some(class) if self.has_status() => self.class_rules(query, class)?,
             Some(_) | None => Arc::default(),
         };
-        // Only the last transaction shows the end of a voucher, or of an asset whose other shares have moved away.
-        let is_withdrawn = rules.grants(Power::Withdraw)
-            && (self.is_complete() && query.final_withdrawal(id, as_of)?.is_some()
-                || last_withdrawal(query, id, as_of)?.is_some()
-                    && self.end_of(query, id, as_of)?.is_some());
+        let (is_withdrawn, is_elsewhere) = if !rules.grants(Power::Withdraw) {
+            (false, false)
+        } else if self.is_complete() {
+            let ending = query.ending(id, as_of)?;
+            (ending.withdrawal.is_some(), ending.is_elsewhere)
+        } else {
+            let is_last = last_withdrawal(query, id, as_of)?.is_some();
+            (is_last && self.end_of(query, id, as_of)?.is_some(), false)
+        };
         let mut expires_ms = None;
         if rules.expires_field.is_some() && self.is_complete() {
             expires_ms = query.in_registry(|registry, view| registry.figures(view, id))?.expires_ms;
         }
-        Ok(Some(Ancestor { creation, frozen_by, is_withdrawn, expires_ms }))
+        Ok(Some(Ancestor { creation, frozen_by, is_withdrawn, is_elsewhere, expires_ms }))
     }
 }
 

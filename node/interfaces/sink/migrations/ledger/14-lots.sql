@@ -1,21 +1,31 @@
 -- As step 10, it changes no earlier view. withdrawn.sql does that.
 
--- The same as `Query::final_withdrawal`. The outputs of an arrival or a refund are not issued.
+-- The outputs of an arrival or a refund are not issued.
+CREATE FUNCTION lot_steps(asset text)
+RETURNS TABLE (id text, number bigint, is_withdrawal boolean, leaves_none boolean, has_away boolean)
+LANGUAGE sql STABLE STRICT PARALLEL SAFE SET search_path = @schema@, pg_temp SET jit = off AS $$
+    SELECT t.id, row_number() OVER so_far, t.metadata #>> '{$cairn,authority,act}' = 'withdraw',
+           sum(o.issued_less_retired - o.moved_out) OVER so_far = 0, sum(o.moved_out) OVER so_far > 0
+    FROM transactions t, LATERAL (
+        SELECT sum(CASE WHEN retired THEN -amount
+                        WHEN t.operation = 'CREATE' AND NOT coalesce(t.metadata->'$cairn' ?| '{arrival,refund}', false)
+                        THEN amount ELSE 0 END) AS issued_less_retired,
+               sum(CASE WHEN t.metadata->'$cairn' ?| '{arrival,refund}' THEN -amount
+                        WHEN output_index = (t.metadata #>> '{$cairn,move,output}')::numeric THEN amount ELSE 0 END) AS moved_out
+        FROM outputs WHERE transaction_id = t.id) o
+    WHERE t.asset_id = asset WINDOW so_far AS (ORDER BY t.height, t.index)
+$$;
+COMMENT ON FUNCTION lot_steps IS 'Internal: after each transaction of an asset, whether it has shares here, and elsewhere.';
+
+-- The same as `Ending::withdrawal`.
 CREATE FUNCTION final_withdrawal(asset text) RETURNS text LANGUAGE sql STABLE STRICT PARALLEL SAFE
 SET search_path = @schema@, pg_temp SET jit = off AS $$
     WITH steps AS (
-        SELECT t.id, t.height, t.index, t.metadata #>> '{$cairn,authority,act}' = 'withdraw' AS is_withdrawal,
-               (SELECT sum(CASE WHEN o.retired THEN -o.amount
-                                WHEN t.operation = 'CREATE' AND NOT coalesce(t.metadata->'$cairn' ?| '{arrival,refund}', false)
-                                THEN o.amount ELSE 0 END)
-                FROM outputs o WHERE o.transaction_id = t.id) AS change
-        FROM transactions t
-        WHERE t.asset_id = asset AND EXISTS (SELECT FROM transactions WHERE asset_id = asset AND metadata->'$cairn' ? 'authority')),
-    totals AS (
-        SELECT bool_or(is_withdrawal) OVER so_far AND sum(change) OVER so_far = 0 AS has_ended
-        FROM steps WINDOW so_far AS (ORDER BY height, index))
-    SELECT id FROM steps WHERE is_withdrawal AND EXISTS (SELECT FROM totals WHERE has_ended)
-    ORDER BY height DESC, index DESC LIMIT 1
+        SELECT * FROM lot_steps(asset)
+        WHERE EXISTS (SELECT FROM transactions WHERE asset_id = asset AND metadata->'$cairn' ? 'authority'))
+    SELECT id FROM steps
+    WHERE is_withdrawal AND (SELECT min(number) FILTER (WHERE is_withdrawal) <= max(number) FILTER (WHERE leaves_none) FROM steps)
+    ORDER BY number DESC LIMIT 1
 $$;
 COMMENT ON FUNCTION final_withdrawal IS 'Internal: the last withdrawal of an asset that has been without shares since its first one.';
 
@@ -37,6 +47,7 @@ BEGIN
                   OR (SELECT true FROM transactions WHERE asset_id = lineage.id AND metadata->'$cairn' ? 'authority' LIMIT 1))
                AS with_acts,
            bool_or(id <> asset AND (SELECT home_id IS NOT NULL FROM assets WHERE id = lineage.id)) AS has_voucher,
+           array_agg(id) FILTER (WHERE id <> asset AND (SELECT true FROM move_steps WHERE asset_id = lineage.id LIMIT 1)) AS with_moves,
            EXISTS (SELECT FROM unspent WHERE asset_id = asset)
                OR EXISTS (SELECT FROM move_steps WHERE asset_id = asset) AS has_shares,
            bool_or((SELECT expires_at <= now() FROM expiries WHERE asset_id = lineage.id)) AS is_expired
@@ -53,6 +64,12 @@ BEGIN
     RETURN CASE WHEN NOT lineage_of.has_shares THEN 'retired'
                 WHEN lineage_of.is_expired THEN 'expired'
                 WHEN lineage_of.has_voucher THEN 'unchecked'
+                -- The same as `Ending::is_elsewhere`.
+                WHEN lineage_of.with_moves IS NOT NULL AND EXISTS (
+                    SELECT FROM assets a JOIN class_rules c ON (c.name, c.version) = (a.class, a.class_version)
+                    WHERE a.id = ANY (lineage_of.with_moves) AND 'withdraw' = ANY (c.powers)
+                      AND (SELECT max(number) FILTER (WHERE leaves_none) > max(number) FILTER (WHERE NOT has_away) FROM lot_steps(a.id))
+                ) THEN 'unchecked'
                 ELSE 'in_force' END;
 END $$;
 

@@ -170,8 +170,10 @@ impl Builder {
         let is_lossy = make_storable(&mut value);
         let no_terms = Terms::default();
         let terms = parsed.terms().unwrap_or(&no_terms);
-        let signers =
-            distinct((0..parsed.inputs().len()).flat_map(|at| parsed.signers(at)).copied());
+        let signers = match parsed.allowance_use() {
+            Some(used) => distinct([used.spender]),
+            None => distinct((0..parsed.inputs().len()).flat_map(|at| parsed.signers(at)).copied()),
+        };
         let source = Source { parsed, terms, value, signers, height, time };
         let kind = self.add_subject(&source);
         self.rows.transactions.push(&[

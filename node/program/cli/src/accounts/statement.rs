@@ -151,9 +151,10 @@ fn table_cells(
         _ => format!(" (move to {})", (style.ledger)(it.to_chain)),
     });
     let group = movement.group.map(|hash| format!(" in group {:.8}", hash.to_string()));
+    let refund = entry.refund_of.map(|id| format!(", refund of {:.8}", id.to_string()));
     vec![
         style.zone.at(movement.decided.time_ms / 1000 * 1000).to_string(),
-        entry.kind_name().to_owned() + &group.unwrap_or_default(),
+        entry.kind_name().to_owned() + &group.unwrap_or_default() + &refund.unwrap_or_default(),
         with_id(asset_name, &movement.asset_id),
         described(movement.net, "+", entry.decimals),
         described(movement.balance, "", entry.decimals),

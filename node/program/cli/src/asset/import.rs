@@ -138,6 +138,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let key = key.unwrap_or_else(|| SigningKey::from_seed([1; 32]));
     let rules = class.as_ref().map(|it| it.register.clone()).unwrap_or_default();
     let has_authority = rules.authority.is_some();
+    client.iter().try_for_each(|it| it.library().check_former_keys(&key)).map_err(failure)?;
     let mut issuer = Issuer::new(key, rules, arguments)?;
     protect(&mut issuer, (&plan, arguments), class.as_ref(), client)?;
     let terms = terms_of(class.as_ref(), client)?;

@@ -45,6 +45,10 @@ fn lines(abandoned: &Abandoned) -> Vec<Vec<String>> {
         ("erased", listed(targets, &erase_again)),
         ("observers", listed(&abandoned.revoked_observers, "revoke these keys again")),
         ("keys", listed(replaced, "these old keys sign again, so replace them again")),
+        (
+            "allowances",
+            listed(&abandoned.revoked_allowances, "these work again, so revoke them again"),
+        ),
         ("moves", listed(&abandoned.moves, "compare the ledgers with `cairn link check`")),
         ("links", listed(links, "vote again where the members had frozen or closed a link")),
         ("classes", listed(classes, "declare these versions again")),
@@ -83,6 +87,7 @@ fn as_json(abandoned: &Abandoned) -> Value {
         "erasures": Value::from_iter(erasures),
         "revoked_observers": abandoned.revoked_observers,
         "replacements": abandoned.replacements,
+        "revoked_allowances": abandoned.revoked_allowances,
         "moves": abandoned.moves,
         "links": Value::from_iter(links),
         "classes": Value::from_iter(classes),

@@ -54,6 +54,11 @@ pub(super) fn replace(arguments: &Replace, context: &Context) -> Result<Printed,
     let address = address_of(&key.public());
     let file = arguments.successor.display().to_string();
     note!("back up {file}, and sign with it from now on");
+    if let Ok(false) = client.library().has_former_keys(&successor) {
+        note!(
+            "{file} lacks a former key, so it makes no import, and no attestation without --idempotency-key: see cairn key replace --help"
+        );
+    }
     Ok(Printed::fields(
         &[
             ("replaced by", id.to_string()),
@@ -93,12 +98,6 @@ fn stored_successor(arguments: &Replace, key: &SigningKey) -> Result<SigningKey,
                 address_of(&key.public())
             ),
         ));
-    }
-    if !keys::has_all_former_keys(&successor) {
-        note!(
-            "{} lacks a former key, so it makes no import, and no attestation without --idempotency-key: see cairn key replace --help",
-            file.display()
-        );
     }
     Ok(successor)
 }

@@ -105,7 +105,7 @@ impl Payment {
     }
 
     /// Its metadata with another form of its idempotency key.
-    fn metadata_with(&self, key: &IdempotencyKey) -> String {
+    pub(super) fn metadata_with(&self, key: &IdempotencyKey) -> String {
         let member = |key: &IdempotencyKey| format!(r#""key":"{}""#, key.hash);
         self.metadata.replace(&member(self.key.as_ref().unwrap_or(key)), &member(key))
     }
@@ -176,7 +176,7 @@ impl Payment {
             transfer,
         };
         if let Some((plain, secret)) = key.zip(secret).filter(|_| payment.seals_its_key()) {
-            crate::check_former_keys(secret)?;
+            client.check_former_keys(secret)?;
             let concealed = std::mem::replace(&mut payment.other_keys[0], plain);
             payment.metadata = payment.metadata_with(&concealed);
             payment.key = Some(concealed);

@@ -119,11 +119,14 @@ impl Transfer {
         let mut payment = Payment::of(self, client, &[payer.public()], Some(payer))?;
         for other in payment.other_keys.clone() {
             let Some(earlier) = Earlier::find(client, &other, Height(0))? else { continue };
-            if other != forms[0] {
+            // The outbox compares it with the entry that has the plain form, or that of a former key.
+            if other == forms[0] {
+                payment = Payment::of_step(self.clone(), client, vec![payer.public()], None)?;
+            } else if payment.key == Some(forms[0]) {
                 return Err(earlier.differs(Difference::Metadata));
+            } else {
+                (payment.metadata, payment.key) = (payment.metadata_with(&other), Some(other));
             }
-            // The outbox compares it with the entry that has the plain form.
-            payment = Payment::of_step(self.clone(), client, vec![payer.public()], None)?;
         }
         client.check_unpaid_elsewhere(self.asset, forms)?;
         let Payment { amount, metadata, protection, .. } = payment;

@@ -11,7 +11,8 @@ use crate::{Error, PaymentError, Unspent, unspent::sum};
 
 /// The approximate size of an input or output for each of its owners.
 const OWNER_BYTES: usize = 340;
-/// The size that stays free for the change and the fixed fields.
+/// The size that stays free for the change and the fixed fields, and for the 47 further bytes in each input of a
+/// successor.
 const RESERVE_BYTES: usize = 8 * 1024;
 
 /// The number of bytes that the inputs of a transaction may take.
@@ -182,7 +183,9 @@ mod tests {
             let share = Share { amount: 1, condition: spent[0].spend.condition.clone() };
             let shares = [vec![share], change(spent, 1)].concat();
             let spends: Vec<Spend> = spent.iter().map(|it| it.spend.clone()).collect();
-            let keys: Vec<_> = seeds.into_iter().map(key).collect();
+            // The signatures of successors are the longest.
+            let successor = |seed: u8| key(seed + 100).signing_for(key(seed).public());
+            let keys: Vec<_> = seeds.into_iter().map(successor).collect();
             let keys: Vec<_> = keys.iter().collect();
             let size = build::transfer(ASSET, &metadata, &spends, &shares, &keys).unwrap().len();
             let sizes = TRANSACTION_BYTES_MAX / 3..TRANSACTION_BYTES_MAX;

@@ -22,8 +22,7 @@ use self::{
 };
 use super::{Change, Step, WriteRequest};
 use crate::{
-    Client, Create, Height, Parsed, PublicKey, Result, Sent, SigningKey, Transfer,
-    check_former_keys, terms::value_of,
+    Client, Create, Height, Parsed, PublicKey, Result, Sent, SigningKey, Transfer, terms::value_of,
 };
 
 /// An idempotency key, and the request for which it stands.
@@ -157,7 +156,9 @@ impl WriteRequest {
         if let Some(name) = self.concealable_name() {
             for step in &self.steps {
                 if step.seals_text(client, &name.key)? {
-                    self.steps.iter().try_for_each(|step| check_former_keys(step.payer()))?;
+                    self.steps
+                        .iter()
+                        .try_for_each(|step| client.check_former_keys(step.payer()))?;
                     return Ok(self.terms_with(client, |name| self.concealed_keys(client, name)));
                 }
             }

@@ -87,7 +87,6 @@ impl<'a> Issuer<'a> {
                 "an import signs each row several times, so it needs a key file and no signer file",
             ));
         }
-        cairn_client::check_former_keys(&key).map_err(failure)?;
         let metadata = json_text("--metadata", &arguments.metadata)?;
         let Arguments { to, amount, .. } = arguments;
         let outputs = to.iter().map(|to| to.share_or(amount, rules.decimals));

@@ -119,12 +119,17 @@ fn paid_in_other_form(
         let found = ledger.find(shard, &Vec::from_iter(keys.iter().map(String::as_str)))?;
         used.extend(keys.into_iter().zip(found).filter_map(|(key, it)| it.map(|_| (shard, key))));
     }
+    let has_former_keys = ledger.has_former_keys()?;
     let other_form = |payment: &Payment, last: Option<LastPayment>| {
         let last = last?;
         let text = last.reference.as_deref();
         match key_of(payment, &last) {
             Some(key) => used.contains(&(payment.asset.home, key)).then(|| how(text)),
             None if last.is_tagged != request.is_batch => Some(how(text)),
+            None if last.has_sealed_reference && !has_former_keys => Some(
+                "under a sealed reference, which a key that lacks a former key cannot compare"
+                    .to_owned(),
+            ),
             None => (!last.is_tagged && !last.has_sealed_reference)
                 .then(|| "under a sealed text, which may be the name of a batch".to_owned()),
         }

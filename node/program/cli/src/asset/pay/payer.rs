@@ -104,6 +104,10 @@ impl Ledger for Payer<'_> {
         self.shards.len()
     }
 
+    fn has_former_keys(&self) -> Result<bool, Failure> {
+        self.shards[0].has_former_keys(self.keys[0]).map_err(failure)
+    }
+
     fn find(&self, shard: usize, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure> {
         if keys.is_empty() {
             return Ok(Vec::new());

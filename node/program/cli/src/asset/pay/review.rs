@@ -35,6 +35,9 @@ pub(super) trait Ledger {
     /// How many shards there are; 1 for a single ledger. Each knows only its own idempotency keys.
     fn shards(&self) -> usize;
 
+    /// Whether the payer has all its former keys. Only their secrets find the references that they have sealed.
+    fn has_former_keys(&self) -> Result<bool, Failure>;
+
     /// For each idempotency key, the transaction that has used it on a shard.
     fn find(&self, shard: usize, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure>;
 

@@ -40,6 +40,8 @@ struct Memory {
     seals: bool,
     /// Whether new payments are those of a release that wrote no tags.
     omits_tags: bool,
+    /// Whether the payer is a successor without its former keys.
+    lacks_former_key: bool,
     /// How often the payments of a recipient were read.
     recipients_read: Cell<usize>,
 }
@@ -78,6 +80,10 @@ impl Ledger for Memory {
 
     fn shards(&self) -> usize {
         1 + usize::from(self.has_shards)
+    }
+
+    fn has_former_keys(&self) -> Result<bool, Failure> {
+        Ok(!self.lacks_former_key)
     }
 
     fn find(&self, shard: usize, keys: &[&str]) -> Result<Vec<Option<Committed>>, Failure> {
@@ -552,6 +558,20 @@ fn a_sealed_batch_without_a_tag_is_not_paid_again_by_references() {
     assert!(said.contains("rows 2-3: you have last paid"), "{said}");
     ledger.pay(&file, &format!("{flags} --new 2-3")).unwrap();
     let (file, flags) = wages(0..2, "third", false);
+    ledger.pay(&file, &flags).unwrap();
+}
+
+#[test]
+fn a_successor_without_its_former_keys_stops_at_a_sealed_reference() {
+    let mut ledger = Memory { seals: true, ..Memory::default() };
+    let (file, flags) = wages(0..2, "first", false);
+    ledger.pay(&file, &flags).unwrap();
+    ledger.transactions.iter_mut().for_each(|it| it.key.insert_str(0, "concealed "));
+    (ledger.seals, ledger.lacks_former_key) = (false, true);
+    let said = ledger.pay(&file, &flags).unwrap_err();
+    assert!(said.contains("rows 2-3: you have last paid") && said.contains("former key"), "{said}");
+    ledger.pay(&file, &format!("{flags} --new 2-3")).unwrap();
+    let (file, flags) = wages(0..2, "second", false);
     ledger.pay(&file, &flags).unwrap();
 }
 
