@@ -68,7 +68,9 @@ class OneLedger(Consignment):
         self.assertEqual((first, first["payment"]["asset_id"]), (again, self.money))
         self.assertEqual(self.gallery.ask("POST", path, sale).problem[:2], (409, "ALLOWANCE_LIMIT"))
         self.assertEqual(self.gallery.balances(self.money, "bob", "gallery"), ["1000", "100"])
-        self.assertEqual(self.artist.balances(self.money, "ann") + self.gallery.balances(self.work, "bob"), ["900", "1"])
+        self.assertEqual(
+            self.artist.balances(self.money, "ann") + self.gallery.balances(self.work, "bob"), ["900", "1"]
+        )
         shown = self.shown(allowance)
         self.assertEqual((shown["status"], shown["price"]["amount"], shown["spender"]), ("used_up", "900", "gallery"))
 

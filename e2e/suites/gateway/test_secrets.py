@@ -139,7 +139,9 @@ class Secrets(unittest.TestCase):
                     if number % 3:
                         api.post("transfers", body)
                     else:
-                        self.assertEqual(api.post("writes", {"atomic": False, "writes": [{"transfer": body}]})["failed"], 0)
+                        self.assertEqual(
+                            api.post("writes", {"atomic": False, "writes": [{"transfer": body}]})["failed"], 0
+                        )
                     paid += 1
                     if is_last or done.is_set():
                         break
@@ -155,10 +157,10 @@ class Secrets(unittest.TestCase):
                 done.set()
             total = sum(counts)
         self.assertEqual(self.api.balances(self.asset, "till"), [str(total)])
-        before = metric(PORT + 2, "cairn_http_requests_total{route=\"v2/accounts/signer")
+        before = metric(PORT + 2, 'cairn_http_requests_total{route="v2/accounts/key/signer')
         self.assertGreater(before, 0)
         self.other.post("transfers", payment(self.asset, payers[0], "till"))
-        self.assertEqual(metric(PORT + 2, "cairn_http_requests_total{route=\"v2/accounts/signer"), before)
+        self.assertEqual(metric(PORT + 2, 'cairn_http_requests_total{route="v2/accounts/key/signer'), before)
 
     def test_a_killed_change_goes_on_and_an_unkept_account_moves_at_its_first_use(self) -> None:
         accounts = self.api.post("accounts", {"names": ["a", "b", "c"]})["items"]
