@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from cairn_client import Client, Prepared, Share, SigningKey, Threshold, Transfer
+from cairn_client import Client, Prepared, Share, SigningKey, Threshold, Transfer, attachment
+from cairn_client.transaction import OutputReference, Unspent
 from waiting import until
 
 from ledgers import Ledger
@@ -100,6 +101,8 @@ class Player:
             return self.network.deliver()
         if step["do"] == "give_nested":
             return self.give_nested(step)
+        if step["do"] == "attach_as_spender":
+            return self.attach_as_spender(step)
         if step["do"] == "demand_seal":
             return self.demand_seal(step)
         if step["do"] == "connect":
@@ -182,6 +185,24 @@ class Player:
         gift = Transfer(step["asset"], to=[(Threshold(1, [Threshold(1, [step["owner"]])]), 1)])
         with Client(f"http://127.0.0.1:{self.ledger.ports[0]}") as client:
             client.transfer(gift, SigningKey.read(self.key_file(step["by"])))
+
+    def attach_as_spender(self, step: Step) -> None:
+        """Attach a file to the use of an allowance, past the client that is tested."""
+        owner, spender = (SigningKey.read(self.key_file(step[it])) for it in ("owner", "by"))
+        for_owner = self.folder / "for-owner.key"
+        for_owner.write_text(f"address: {owner.address}\n{self.key_file(step['by']).read_text()}")
+        asset, files = step["asset"], [attachment(self.operation(step)["file"])]
+        with Client(f"http://127.0.0.1:{self.ledger.ports[0]}") as client:
+            made = client.transaction(asset)
+            chain = {"chain": made.terms["chain"]}
+            allow = {"asset": asset, "amount": "1", "until": self.values["in_an_hour"]}
+            terms = chain | {"about": {"key": spender.public}, "allow": allow}
+            given = Prepared.create(None, {"$cairn": terms}, [Share(owner.public, 1)], [owner.public])
+            used = {"id": client.send(given.sign(owner).signed()).id, "spender": spender.public}
+            terms = chain | {"allowance": used | {"number": 1, "total": "1"}, "files": files}
+            spent = [Unspent(OutputReference(asset, 0), owner.public, 1)]
+            use = Prepared.transfer(asset, {"$cairn": terms}, spent, [Share(spender.public, 1)])
+            self.values[step["as"]] = client.send(use.sign(SigningKey.read(for_owner)).signed()).id
 
     def demand_seal(self, step: Step) -> None:
         """Declare the next version of a class with a sealed field, past the client that is tested."""

@@ -4,6 +4,7 @@ import json
 import subprocess
 import time
 from contextlib import chdir, contextmanager
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
@@ -11,9 +12,9 @@ from threading import Thread
 import httpx
 import pytest
 from test_answers import DOWN, new_session, play
-from test_shards import CAIRN, ENVIRONMENT, LIST, account, dev
+from test_shards import CAIRN, ENVIRONMENT, LIST, account, cairn, dev
 
-from cairn_client import Client, Move, Moved, Sent, Transient, moves
+from cairn_client import Client, Move, Moved, PaymentError, Sent, SigningKey, Transient, links, moves
 
 MOVED = Moved("a" * 64, Sent("b" * 64, "c" * 64, 1, 0, False), 1, None, "other", "key")
 
@@ -109,3 +110,20 @@ def test_the_command_issues_no_voucher(shards):
     shards.move(Move(asset, to_ledger="shard-1", to=key.public, amount=1), key)
     done = command(f"asset issue {shards.id_on('shard-1', asset)} 1 --url {url_of(1)}", key)
     assert f"only at its home: as asset {asset}" in done.stderr
+
+
+def test_a_move_is_found_after_its_receiver_is_replaced(shards, monkeypatch):
+    def no_shard(*arguments):
+        found = yield from link(*arguments)
+        return found | {"link": found["link"] | {"shard": False}}
+
+    link, (key, asset), receiver = links.link, account(shards), SigningKey.generate()
+    monkeypatch.setattr(links, "link", no_shard)
+    move = Move(asset, to_ledger="shard-1", to=receiver.public, amount=1, idempotency_key="before")
+    with Client(url_of(0), retries=100) as client:
+        first = client.move(move, key)
+        receiver.write("receiver.key")
+        cairn("key replace --key receiver.key --successor successor.key")
+        assert client.move(move, key).id == first.id
+        with pytest.raises(PaymentError, match="is replaced here"):
+            client.move(replace(move, idempotency_key="after"), key)

@@ -242,6 +242,24 @@ test('a false tally is passed over', async () => {
   assert.ok(lies > 0)
 })
 
+test('a move is found after its receiver is replaced', async () => {
+  const [{ key, asset }, receiver] = [await account('shard-0'), SigningKey.generate()]
+  const withoutShards = async (url, init) => {
+    const response = await fetch(url, init)
+    if (!url.includes('/links/')) return response
+    const found = await response.json()
+    return Response.json({ ...found, link: { ...found.link, shard: false } })
+  }
+  const wallet = new Wallet(new Client(list.shards[0].urls, { fetch: withoutShards, retries: 100 }), key)
+  const move = { asset, toLedger: 'shard-1', to: receiver.publicKey, amount: 1n, idempotencyKey: 'before' }
+  const { id } = await wallet.move(move)
+  await writeKeyFile('receiver.key', receiver)
+  const replace = 'key replace --key receiver.key --successor successor.key --shards cairn-shards/shards.json'
+  await run('env', '-u', 'CAIRN_URL', process.env.CAIRN, ...replace.split(' '))
+  assert.equal((await wallet.move(move)).id, id)
+  await assert.rejects(wallet.move({ ...move, idempotencyKey: 'after' }), { code: 'KEY_REPLACED' })
+})
+
 // It kills a shard, so it is the last.
 test('a shard that is down fails only the calls that need it', async () => {
   const { wallet, owner: to, asset } = await account('shard-2')

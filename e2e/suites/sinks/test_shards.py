@@ -240,7 +240,7 @@ def test_an_upgraded_sink_completes_the_views_beside_a_reader(story: Story, post
     assert database.value(leaves_out_expired)
 
 
-# It is the last, because it adds assets to the story.
+# These are the last, because they add assets to the story.
 def test_a_part_of_a_voucher_is_unchecked(story: Story, postgres: Postgres) -> None:
     line = f'asset split {story.voucher}:1 --part {{"n":2}} --part {{"n":3}}'
     part, _ = story.run(0, "alice", line)["assets"]
@@ -249,3 +249,57 @@ def test_a_part_of_a_voucher_is_unchecked(story: Story, postgres: Postgres) -> N
     load(story.urls[0], database, "--schema", "s0", "--merge-into", "cairn")
     for schema in ("s0", "cairn"):
         assert database.value(f"SELECT status FROM {schema}.statuses WHERE id = %s", part) == "unchecked"
+
+
+def test_no_move_keeps_a_part_of_a_withdrawn_lot_in_force(story: Story, postgres: Postgres) -> None:
+    alice, bob, database = story.alice, story.bob, postgres.database()
+    story.run(0, "alice", f"class create grain --authority {alice} --authority-may withdraw")
+    eventually(lambda: len(story.get(1, "classes")["items"]) == 3)
+
+    def lot_with_part(name: str) -> tuple[str, str]:
+        lot = story.run(0, "alice", f'asset create --class grain --amount 10 --data {{"n":"{name}"}}')[
+            "asset_id"
+        ]
+        return lot, story.run(0, "alice", f'asset split {lot}:2 --part {{"of":1}} --amount 2')["assets"][0]
+
+    def assert_status(asset: str, status: str) -> None:
+        load(story.urls[0], database, "--schema", "s0")
+        in_sql = database.value("SELECT status FROM s0.statuses WHERE id = %s", asset)
+        assert (story.get(0, f"assets/{asset}")["status"], in_sql) == (status, status)
+
+    wheat, flour = lot_with_part("wheat")
+    story.run(0, "alice", f"asset transfer --asset {wheat} --to {bob}:1")
+    story.run(0, "alice", f"authority withdraw --asset {wheat} --owner {alice} --amount all --reason ergot")
+    assert_status(flour, "in_force")
+    story.run(0, "bob", f"asset move {wheat} 1 --to-ledger shard-1 --to {bob}")
+    assert_status(wheat, "withdrawn")
+    assert_status(flour, "tainted")
+
+    rye, meal = lot_with_part("rye")
+    story.run(0, "alice", f"asset move {rye} 8 --to-ledger shard-1 --to {alice}")
+    assert_status(meal, "unchecked")
+    home = story.get(0, "links")["chain"]
+    voucher = hashlib.sha256(b"cairn/voucher/1" + bytes.fromhex(home + rye)).hexdigest()
+    story.run(1, "alice", f"asset move {voucher} 8 --to-ledger shard-0 --to {alice}")
+    assert_status(meal, "in_force")
+
+
+def test_the_spender_signs_a_use_and_publishes_no_sealed_key(story: Story, postgres: Postgres) -> None:
+    alice, bob, database = story.alice, story.bob, postgres.database()
+    story.run(0, "alice", f"reader publish --reader-key {story.directory}/reader")
+    story.run(0, "alice", f"class create coin --seal metadata.invoice --for {alice}")
+    coin = story.run(0, "alice", 'asset create --class coin --amount 10 --data {"n":1}')["asset_id"]
+    given = story.run(0, "alice", f"asset allowance give {coin} 5 --spender {bob} --deadline 1d")[
+        "allowance_id"
+    ]
+    use = (
+        f'asset allowance use {given} --to {bob} --amount 1 --metadata {{"invoice":"A17"}} --idempotency-key'
+    )
+    refused = cairn(
+        *use.split(), "A17", "--url", story.urls[0], "--key", story.directory / "bob", check=False
+    )
+    assert "seals the text of its idempotency key" in refused.stderr
+    story.run(0, "bob", f"{use} other")
+    load(story.urls[0], database, "--schema", "s0")
+    signers = "SELECT signers FROM s0.transactions WHERE asset_id = %s AND kind = 'transfer'"
+    assert database.rows(signers, coin) == [([bob],)]

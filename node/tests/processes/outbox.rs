@@ -127,4 +127,14 @@ fn the_key_of_a_sealed_payment_gets_no_entry(client: &Client, db: &mut Db, reade
     let paid = client.transfer(&sealed, &[&payer]).unwrap().id;
     let again = Outbox::new(client).commit_both(db, Write::Transfer(&plain, &payer), |_, _| Ok(()));
     assert!(again.unwrap_err().to_string().contains(&paid.to_string()));
+
+    let sealed = sealed.metadata(r#"{"for":"INV-2"}"#).idempotency_key("INV-2");
+    let mut commit = |key: &SigningKey| {
+        Outbox::new(client).commit_both(db, Write::Transfer(&sealed, key), |_, _| Ok(())).unwrap()
+    };
+    let first = commit(&payer);
+    let successor = cairn_client::keys::successor_of(&payer, &SigningKey::from_seed([6; 32]));
+    client.replace_key(&payer, &successor).unwrap();
+    let again = commit(&successor);
+    assert_eq!((again.is_new, again.id), (false, first.id));
 }
