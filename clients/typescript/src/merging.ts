@@ -7,14 +7,15 @@ import { type Payment, tooMany } from './payment.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import type { Seal } from './seal-paths.js'
-import { mergeable } from './selection.js'
+import { mergeable, roomBeside } from './selection.js'
 import { Submission } from './sending.js'
 import type { Unspent } from './transaction.js'
 
 /** It also returns if another transaction has taken an input. */
 export async function merge(payment: Payment, outputs: Unspent[], signers: Signer[]): Promise<void> {
   const { client, transfer } = payment
-  const listed = mergeable(outputs, payment.room)
+  // The signatures of a successor leave little of the reserve for the caller's metadata.
+  const listed = mergeable(outputs, Math.min(payment.room, roomBeside(transfer.mergeMetadata ? 8 * 1024 : 0, [])))
   if (!listed) throw tooMany(outputs)
   const spent = await confirm(client, transfer.asset, listed)
   const send = async (metadata?: object, seal?: Seal) => {

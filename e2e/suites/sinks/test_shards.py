@@ -269,7 +269,8 @@ def test_no_move_keeps_a_part_of_a_withdrawn_lot_in_force(story: Story, postgres
 
     wheat, flour = lot_with_part("wheat")
     story.run(0, "alice", f"asset transfer --asset {wheat} --to {bob}:1")
-    story.run(0, "alice", f"authority withdraw --asset {wheat} --owner {alice} --amount all --reason ergot")
+    act = f"authority withdraw --asset {wheat} --owner {alice} --amount all --reason ergot"
+    cairn(*act.split(), "--shards", story.directory / "shards.json", "--key", story.directory / "alice")
     assert_status(flour, "in_force")
     story.run(0, "bob", f"asset move {wheat} 1 --to-ledger shard-1 --to {bob}")
     assert_status(wheat, "withdrawn")

@@ -333,7 +333,9 @@ class _Payment:
     def _merge(self, outputs: list[Unspent], keys: Sequence[Signer]) -> Flow[None]:
         """Turn many outputs into one of the same owners, so that the payment is one transaction."""
         [(owners, _)] = Counter(it.condition for it in outputs).most_common(1)
-        spent = self.wallet.fitting([it for it in outputs if it.condition == owners])
+        # The signatures of a successor leave little of the reserve for the caller's metadata.
+        room = min(self.wallet.room, ROOM_BYTES - (8 * 1024 if self.transfer.merge_metadata else 0))
+        spent = replace(self.wallet, room=room).fitting([it for it in outputs if it.condition == owners])
         if len(spent) < 2:
             raise PaymentError(f"{len(outputs)} outputs do not fit into one transaction: pay in parts")
         self.wallet.check_change(spent, change(spent, 0))

@@ -41,7 +41,7 @@ impl<'a> Merger<'a> {
 
     /// Turns many listed outputs into few of the same owners. Later reads of the client see the result.
     pub(crate) fn merge(&mut self, outputs: &[Unspent]) -> Result<()> {
-        let merges = merges(outputs.to_vec());
+        let merges = merges(outputs.to_vec(), self.payment.transfer.for_merges()?.is_some());
         if merges.is_empty() {
             return Err(too_many(outputs, self.payment.room()));
         }

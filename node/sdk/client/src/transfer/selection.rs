@@ -75,13 +75,15 @@ pub(crate) fn covering(outputs: &[Unspent], amount: u64) -> Option<&[Unspent]> {
     last.map(|last| &outputs[..=last])
 }
 
-/// Groups of outputs that one transaction each can turn into one output with the same condition.
-pub(crate) fn merges(outputs: Vec<Unspent>) -> Vec<Vec<Unspent>> {
+/// Groups of outputs that one transaction each can turn into one output with the same condition. The signatures of
+/// a successor leave little of the reserve, so merges with the caller's metadata get a second one.
+pub(crate) fn merges(outputs: Vec<Unspent>, has_metadata: bool) -> Vec<Vec<Unspent>> {
     let mut rest = outputs;
     let mut merges = Vec::new();
     while let Some(condition) = rest.first().map(|output| output.spend.condition.clone()) {
         let equal: Vec<_> = rest.extract_if(.., |it| it.spend.condition == condition).collect();
-        let most = Room::beside(0, condition.keys().len()).takes(&equal);
+        let metadata = if has_metadata { RESERVE_BYTES } else { 0 };
+        let most = Room::beside(metadata, condition.keys().len()).takes(&equal);
         merges.extend(equal.chunks(most).filter(|it| it.len() > 1).map(<[Unspent]>::to_vec));
     }
     merges
@@ -94,7 +96,7 @@ pub(crate) fn too_many(outputs: &[Unspent], room: Room) -> Error {
         outputs: outputs.len(),
         fitting: fitting.len(),
         payable: sum(fitting),
-        merge: merges(outputs.to_vec()).first().map(|first| sum(first)),
+        merge: merges(outputs.to_vec(), false).first().map(|first| sum(first)),
     })
 }
 
@@ -194,9 +196,19 @@ mod tests {
     }
 
     #[test]
+    fn a_merge_by_a_successor_has_room_for_its_metadata() {
+        let spent = merges(outputs(&[1], &[(1000, 2)]), true).remove(0);
+        let spends = Vec::from_iter(spent.iter().map(|it| it.spend.clone()));
+        let metadata = format!(r#"{{"a":"{}"}}"#, "x".repeat(7000));
+        let successor = key(2).signing_for(key(1).public());
+        let merge = build::transfer(ASSET, &metadata, &spends, &change(&spent, 0), &[&successor]);
+        assert!(merge.unwrap().len() <= TRANSACTION_BYTES_MAX);
+    }
+
+    #[test]
     fn merges_and_change_keep_the_owners() {
         let [a, b, both] = [&[1][..], &[2], &[1, 2]].map(|owners| outputs(owners, &[(200, 10)]));
-        let merged = merges([&a[..], &b[..1], &both[..2]].concat());
+        let merged = merges([&a[..], &b[..1], &both[..2]].concat(), false);
         let sizes: Vec<_> = merged.iter().map(Vec::len).collect();
         assert_eq!((sizes.len(), sizes[0] + sizes[1], sizes[2]), (3, 200, 2));
         let spent = [&a[..1], &b[..1], &a[1..2]].concat();
