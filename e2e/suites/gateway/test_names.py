@@ -289,7 +289,7 @@ class RestrictedLedger(WithLedger):
 
         self.assertEqual(api.ask("POST", path, f"{event}\nQUOTED").json["failed"], 1)
         self.assertIn("QUOTED", committed())
-        [row] = request(PORT, "GET", "/api/v2/assets?filter=data.seq%3D1").json["items"]
+        [row] = request(PORT, "GET", "/api/v2/assets?filter=asset.seq%3D1").json["items"]
         member = f"--key={self.ledger.folder}/members/validator-0.key"
         self.cairn("erase", row["id"], "--vote", "--yes", member)
         until("the election has erased it", lambda: "SECRET" not in committed())
