@@ -22,8 +22,9 @@ fn a_restore_lists_what_it_takes_back() {
     let order = run(r#"asset create --class order --data {"name":"x"} --key shop.key"#);
     let order = text(&order, "asset_id");
     run(&format!("observer admit auditor {observer} --key validator-0/member.key"));
+    let spender = cairn_client::keys::address_of(&SigningKey::from_seed([12; 32]).public());
     let give =
-        format!("asset allowance give {order} 1 --spender {observer} --deadline 1d --key shop.key");
+        format!("asset allowance give {order} 1 --spender {spender} --deadline 1d --key shop.key");
     let [revoked, _] = [(); 2].map(|()| text(&run(&give), "allowance_id").to_owned());
     let back_up = format!("backup create --to b --admin 127.0.0.1:{}", node.admin);
     let height = run(&back_up)["height"].clone();
