@@ -8,7 +8,8 @@ use crate::commands::{in_shell, words};
 const KEY: &str = "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD";
 
 /// The examples take these from the table `[names]` of a profile.
-const NAMES: &str = "PUBLICKEY alice carol auditor buyer carrier cutter lab mine-a mine-b mine-c registry regulator wind-park";
+const NAMES: &str = "PUBLICKEY alice artist auditor buyer carol carrier collector cutter gallery lab mine-a mine-b mine-c \
+                     registry regulator supplier wind-park";
 
 /// A command and all commands below it, each with its full name.
 pub(crate) fn with_subcommands<'a>(name: &str, command: &'a Command) -> Vec<(String, &'a Command)> {

@@ -210,11 +210,11 @@ mod tests {
 
     #[test]
     fn the_owners_allowance_on_this_chain_proves_its_spender() {
-        let [owner, spender] = [1, 2].map(|seed| SigningKey::from_seed([seed; 32]));
+        let [owner, spender, stranger] = [1, 2, 3].map(|seed| SigningKey::from_seed([seed; 32]));
         let asset = TransactionId([7; 32]);
         let parsed = |bytes: Vec<u8>| parse(bytes.into(), Strictness::Strict).unwrap();
         for (chain, granter, is_proven) in
-            [(0, &owner, true), (1, &owner, false), (0, &spender, false)]
+            [(0, &owner, true), (1, &owner, false), (0, &stranger, false)]
         {
             let chain = ChainId([chain; 32]);
             let terms = Allowance::new(asset, 5, 9, None).terms(chain, spender.public());

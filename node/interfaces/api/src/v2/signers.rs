@@ -114,6 +114,7 @@ async fn get_allowance(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, 
     params(
         ("issuer" = Option<schema::KeyOrAddress>, Query, description = "Only those of this owner"),
         ("about" = Option<schema::KeyOrAddress>, Query, description = "Only those for this spender"),
+        ("as_of" = Option<u64>, Query, description = "Only those that were given up to this height. What is left is that of now"),
         Paging,
     ),
     responses((status = 200, description = "A page", body = Page<GivenAllowance>), CommonFailures),

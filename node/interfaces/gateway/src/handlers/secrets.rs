@@ -41,7 +41,7 @@ pub(crate) fn change(call: &Call<'_>) -> Answer {
     let names = Vec::from_iter(list.names.iter().map(|listed| listed.name.as_str()));
     let lost = Vec::from_iter(call.move_accounts(&names, secret)?.into_iter().map(str::to_owned));
     let is_complete = list.next.is_none();
-    tracing::warn!(target: LOG_TARGET, fingerprint, is_complete, lost = lost.len(), "{WARNING}");
+    tracing::warn!(target: LOG_TARGET, fingerprint, is_complete, lost = lost.len(), "accounts were moved; earlier secrets still control those whose names are not kept");
     let answer = Object::default()
         .json("complete", &is_complete)
         .json("accounts", &(names.len() - lost.len()))
