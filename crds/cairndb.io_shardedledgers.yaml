@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 906219f0e6b2894b02783ccce6272320
+    cairndb.io/schema-hash: 90a7c3642c88f0d2fd6bc8240f42c642
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -971,9 +971,9 @@ spec:
                         description: >-
                           Approves an upgrade of the chain's rules to this version. Without a value the
                           protocol stays as it is, and a chain never returns to an earlier one. A new chain
-                          has 6, and a lower number is refused for it. Before 6, the operator holds a
+                          has 7, and a lower number is refused for it. Before 6, the operator holds a
                           change of the image.
-                        maximum: 6
+                        maximum: 7
                         minimum: 1
                         type: integer
                     type: object

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: aef038fcdd57ef986bf5ad5b853f8c0f
+    cairndb.io/schema-hash: 9aad0bf69f217ce152a229cf607496ce
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -944,9 +944,9 @@ spec:
                     description: >-
                       Approves an upgrade of the chain's rules to this version. Without a value the
                       protocol stays as it is, and a chain never returns to an earlier one. A new chain
-                      has 6, and a lower number is refused for it. Before 6, the operator holds a
+                      has 7, and a lower number is refused for it. Before 6, the operator holds a
                       change of the image.
-                    maximum: 6
+                    maximum: 7
                     minimum: 1
                     type: integer
                 type: object
@@ -1479,11 +1479,6 @@ spec:
                     required:
                     - host
                     type: object
-                  keepNames:
-                    description: >-
-                      Whether the ledger keeps the names of accounts, encrypted, so that the gateway
-                      can list them. An image without this setting ignores it. True by default.
-                    type: boolean
                   keysSecretName:
                     description: >-
                       Your Secret with the file api-keys.toml, which lists the callers' API keys.
@@ -1494,6 +1489,18 @@ spec:
                     x-kubernetes-validations:
                     - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                       rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                  laterSecretNames:
+                    description: >-
+                      Your Secrets with a further gateway.secret each, the oldest first, to which the
+                      accounts can move; see docs/guides/gateway.md. Once it has served, the list can
+                      only grow, unless abandonFingerprint is set. None by default.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   ledger:
                     default: {}
                     description: How the gateway reaches the validators.
@@ -5452,6 +5459,8 @@ spec:
             has(self.spec.gateway) || !has(oldSelf.spec.gateway) ||
             (has(oldSelf.spec.gateway.replicas) && oldSelf.spec.gateway.replicas == 0) || !has(oldSelf.status) ||
             !has(oldSelf.status.gateway) || !has(oldSelf.status.gateway.fingerprint)
+        - message: "spec.gateway.laterSecretNames can only grow at its end, because the accounts need the secret in force: keep its names, also in a rollback; or, to give up one, first set spec.gateway.abandonFingerprint to status.gateway.fingerprint"
+          rule: "!has(oldSelf.spec.gateway) || !has(oldSelf.spec.gateway.laterSecretNames) || !has(oldSelf.status) || !has(oldSelf.status.gateway) || !has(oldSelf.status.gateway.fingerprint) || (has(self.spec.gateway) ? self.spec.gateway.?abandonFingerprint : oldSelf.spec.gateway.?abandonFingerprint) .orValue('') == oldSelf.status.gateway.fingerprint || oldSelf.spec.gateway.laterSecretNames.all(name, has(self.spec.gateway) && has(self.spec.gateway.laterSecretNames) && self.spec.gateway.laterSecretNames.indexOf(name) == oldSelf.spec.gateway.laterSecretNames.indexOf(name))"
     selectableFields:
     - jsonPath: .spec.order.type
     - jsonPath: .spec.store.type
