@@ -72,6 +72,9 @@ class Refunds(unittest.TestCase):
             return api.ask("POST", "reversals", {"transaction_id": sale, "by": "guests:4", "amount": amount}, key).json
 
         earlier = refund("1", "on protocol 6")
+        change = api.ask("POST", "secret-changes", {"fingerprint": "0" * 16})
+        self.assertEqual(change.problem[:2], (409, "NOT_POSSIBLE"))
+        self.assertIn("cairn federation upgrade", change.json["detail"])
         upgrade(folder)
         self.assertEqual(refund("1", "on protocol 6"), earlier)
         codes = [refund(amount, str(at)).get("code") for at, amount in enumerate("53211")]

@@ -23,14 +23,14 @@ def payment(asset: str, payer: str, to: str, amount: str = "1") -> Json:
     return {"asset": asset, "from": payer, "to": to, "amount": amount}
 
 
-def rewrite(config: Path, text: str, *replicas: Replica) -> None:
+def rewrite(config: Path, text: str, *replicas: Replica, logs: str = "was read again") -> None:
     """Returns when the replicas have read the new text."""
     for replica in replicas:
         replica.log_offset = replica.log.stat().st_size
     config.with_suffix(".new").write_text(text)
     config.with_suffix(".new").rename(config)
     for replica in replicas:
-        replica.wait_for("the configuration was read again")
+        replica.wait_for(f"the configuration {logs}")
 
 
 def add_secret(config: Path, *replicas: Replica) -> Json:
@@ -120,7 +120,7 @@ class Secrets(unittest.TestCase):
         first = Caller(self.serve(self.first_config, 2).port)
         for name in ("bank", "users:1", "users:2"):
             refusal = first.ask("POST", "transfers", payment(self.asset, name, "ann"))
-            self.assertEqual(refusal.problem[:2], (409, "KEY_REPLACED"), name)
+            self.assertEqual(refusal.problem[:2], (503, "SIGNER_FAILED"), name)
         self.assertEqual(first.ask("GET", "balances").problem[:2], (503, "SIGNER_FAILED"), "and no partial sum")
         for row, is_open in zip(rows, [True, False, False], strict=True):
             shown = first.get(f"transactions/{row['transaction_id']}?reader=ann")
@@ -216,16 +216,67 @@ class Secrets(unittest.TestCase):
         self.api.post("events?issuer=bank&id_fields=seq", {"seq": 1})
         self.api.post("accounts/bank/signer", signers[0])
         paid = self.api.post("transfers", sealed, "R-1")
+        self.api.post("transfers", plain, "plain")
         self.api.post("accounts/bank/signer", signers[1])
         self.assertEqual(self.other.post("transfers", sealed, "R-1"), paid)
 
         self.first_config.write_text(start + '[successors]\nbank = ["2.key"]\n')
         lacking = Caller(self.serve(self.first_config, 2).port)
         self.assertIn("lacks a former key", lacking.ask("POST", "transfers", sealed, "R-1").text)
+        self.assertEqual(lacking.ask("POST", "transfers", plain, "plain").problem[:2], (503, "SIGNER_FAILED"))
+        self.assertEqual(lacking.ask("POST", "accounts/bank/closed-keys", {"key": "R-1"}).status, 503)
         lacking.post("transfers", plain)
         lacking.post("events?issuer=bank&id_fields=seq", {"seq": 1})
-        self.assertEqual(lacking.balances(self.asset, "ann"), ["2"])
+        self.assertEqual(lacking.balances(self.asset, "ann"), ["3"])
         self.assertEqual(len(lacking.get("accounts/bank/balances")["items"]), 2, "the asset and one event")
+
+    def test_a_replica_without_a_secret_gives_no_verdict_that_depends_on_it(self) -> None:
+        api, start = self.api, self.config.read_text()
+        api.post("accounts/ann/reader-key", {})
+        middle = add_secret(self.config, *self.replicas)
+        with self.subTest("warning"):
+            self.assertIn("ends its allowances", api.post("secret-changes", middle)["warning"])
+        plain = payment(self.asset, "bank", "ann")
+        sealed = plain | {"metadata": {"reference": "R-1"}, "seal": [{"field": "reference", "readers": ["ann"]}]}
+        paid = [api.post("transfers", plain, "plain"), api.post("transfers", sealed, "R-1")]
+        api.post("secret-changes", add_secret(self.config, *self.replicas))
+
+        replica = self.serve(self.first_config, 2)
+        lacking = Caller(replica.port)
+        listed = {"atomic": False, "writes": [{"transfer": plain, "idempotency_key": "plain"}]}
+        for files in [], ["later-0"], ["later-1"]:
+            rewrite(self.first_config, f"later_secret_files = {files}\n{start}", replica)
+            answers = {
+                "sealed": lacking.ask("POST", "transfers", sealed, "R-1"),
+                "closing": lacking.ask("POST", "accounts/bank/closed-keys", {"key": "R-1"}),
+                "plain": lacking.ask("POST", "transfers", plain, "plain"),
+                "feed": lacking.ask("GET", "movements"),
+            }
+            for name, answer in answers.items():
+                with self.subTest(name, files=files):
+                    self.assertEqual(answer.status, 503, answer.text)
+                    self.assertEqual(answer.json["code"], "SIGNER_FAILED")
+                    self.assertIn("later_secret_files", answer.json["detail"])
+            with self.subTest("list", files=files):
+                self.assertEqual(lacking.ask("POST", "writes", listed).json["items"][0]["status"], 503)
+        lacking.post("transfers", plain)
+
+        key = self.config.with_name("gap.key")
+        exported = run("gateway", "export", "bank", f"--out={key}", f"--config={self.first_config}").stdout
+        with self.subTest("export"):
+            self.assertEqual(exported, run("key", "show", key).stdout)
+        about = api.open("ann")["public_key"]
+        attested = run("attest", "key", about, "--name=x", f"--key={key}", f"--url={self.ledger.urls}")
+        self.assertIn("lacks a former key", attested.stderr)
+
+        rewrite(self.first_config, f'later_secret_files = ["later-1", "later-0"]\n{start}', replica)
+        with self.subTest("order"):
+            self.assertEqual(lacking.ask("POST", "secret-changes", middle).problem, (400, "FIELD_VALUE", "fingerprint"))
+        rewrite(self.first_config, self.config.read_text(), replica)
+        self.assertEqual([lacking.post("transfers", plain, "plain"), lacking.post("transfers", sealed, "R-1")], paid)
+        self.assertFalse(lacking.post("accounts/bank/closed-keys", {"key": "R-1"})["closed"])
+        self.assertEqual(len(lacking.get("movements?reference=R-1")["items"]), 2)
+        self.assertEqual(lacking.ask("POST", "transfers", plain, "R-1").problem[:2], (409, "IDEMPOTENCY_KEY_USED"))
 
     def test_two_accounts_cannot_share_a_successor(self) -> None:
         signer, start = self.new_key("own.key"), self.config.read_text()
@@ -233,7 +284,8 @@ class Secrets(unittest.TestCase):
             self.first_config.write_text(f'{start}[successors]\nbank = ["own.key"]\n{more}')
             refusal = run("gateway", "export", "x", f"--out={self.config}.key", f"--config={self.first_config}")
             self.assertIn("a key of its own", refusal.stderr)
-        rewrite(self.config, f'{start}[successors]\nbank = ["own.key"]\nshop = ["own.key"]\n', *self.replicas)
+        shared = f'{start}[successors]\nbank = ["own.key"]\nshop = ["own.key"]\n'
+        rewrite(self.config, shared, *self.replicas, logs="is invalid")
         self.assertEqual(self.api.ask("POST", "accounts/bank/signer", signer).problem[::2], (400, "public_key"))
 
     def test_an_entry_that_no_secret_opens_blocks_nothing(self) -> None:
@@ -272,8 +324,10 @@ class Secrets(unittest.TestCase):
         replica, start = self.serve(config, 2), config.read_text()
         callers = [Caller(replica.port, key["key"]) for key in keys]
         for grants, statuses in [(grant("a"), [200, 403]), ("[[grants]]\nkey = \n" + grant("b", "x"), [403, 200])]:
-            rewrite(config, start + grants, replica)
+            rewrite(config, start + grants, replica, logs="was read again" if statuses[0] == 200 else "is invalid")
             self.assertEqual([it.ask("GET", "accounts/x/balances").status for it in callers], statuses)
+        ignored = [line for line in replica.log.read_text().splitlines() if "an invalid grant" in line]
+        self.assertIn(f"line {len(start.splitlines()) + 2}", ignored[0])
         self.assertEqual(callers[1].ask("POST", "secret-changes", {"fingerprint": "0"}).status, 403)
 
 

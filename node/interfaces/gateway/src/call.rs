@@ -2,9 +2,12 @@
 
 pub(crate) mod log;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering::Relaxed},
+use std::{
+    slice,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
 };
 
 use axum::http::{HeaderMap, header::IF_MATCH};
@@ -132,7 +135,11 @@ async fn handle(call: &Call<'_>) -> Answer {
         || !call.route.takes_events() && result.as_ref().is_err_and(|it| !it.is_unknown());
     let is_stale = has_no_effect
         && (call.notices_recovery() || call.notices_moves(result.as_ref().err()).await);
-    if is_stale { handle_once(call).await } else { result }
+    let mut result = if is_stale { handle_once(call).await } else { result };
+    if call.route.is_write() {
+        call.confirm_conflicts(slice::from_mut(&mut result)).await;
+    }
+    result
 }
 
 async fn handle_once(call: &Call<'_>) -> Answer {

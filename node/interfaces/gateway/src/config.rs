@@ -262,8 +262,9 @@ pub(crate) fn valid_grants_in(file: &Path) -> Option<Vec<Grant>> {
     };
     read(&text).ok().or_else(|| {
         let mut tables = vec![String::new()];
-        for line in text.split_inclusive('\n') {
-            tables.extend(line.trim_start().starts_with('[').then(String::new));
+        for (before, line) in text.split_inclusive('\n').enumerate() {
+            // With the empty lines, an error names the line of the file.
+            tables.extend(line.trim_start().starts_with('[').then(|| "\n".repeat(before)));
             tables.last_mut()?.push_str(line);
         }
         let mut grants = Vec::new();

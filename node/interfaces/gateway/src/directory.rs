@@ -116,9 +116,22 @@ impl Directory {
         Ok(self.entries.secret_in_force(client)?)
     }
 
+    /// Fails unless the gateway has every secret that has been in force.
+    pub(crate) fn check_secrets(&self, client: &Client) -> Result<(), Rejection> {
+        Ok(self.entries.check_secrets(client)?)
+    }
+
     /// Puts a later secret in force. From then on, no replica keeps a name whose account an earlier secret controls.
     pub(crate) fn change_secret(&self, call: &Call<'_>, secret: usize) -> Result<(), Rejection> {
-        call.replace(self.entries.moves_to(call.client, secret)?)
+        let pairs = self.entries.moves_to(call.client, secret)?;
+        for [_, new] in &pairs {
+            if call.client.present_signer(&new.signer())? != new.signer() {
+                let why = "is that of a secret that is replaced already: list `later_secret_files` in the order in \
+                           which they came into force";
+                return Err(Rejection::at("fingerprint", ErrorCode::FieldValue, why));
+            }
+        }
+        call.replace(pairs)
     }
 
     /// Commits those of these names which the ledger lacks. A write waits for that, so no shares go to a name that is lost,

@@ -132,7 +132,7 @@ impl Call<'_> {
     }
 
     /// The keys of the accounts that sign, each once.
-    fn signers(&self) -> Option<Vec<Arc<SigningKey>>> {
+    pub(crate) fn signers(&self) -> Option<Vec<Arc<SigningKey>>> {
         let mut names = Vec::new();
         for mention in self.mentions.iter().filter(|mention| mention.role == Role::Signer) {
             names.extend(mention.name.filter(|name| !names.contains(name)));

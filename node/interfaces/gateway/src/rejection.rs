@@ -11,6 +11,7 @@ use cairn_client::{
     Decimals, Error, ErrorAnswer, ErrorCode, MoveError, NotFound, PaymentError, SealingError,
     ShardError, TermsError, TransactionId, Transient,
     api::{Problem, TransactionStatus},
+    keys::address_of,
     ledger::refusal::Refusal,
 };
 
@@ -65,8 +66,11 @@ pub(crate) const NOT_FINAL: OwnCode =
     OwnCode("NOT_FINAL", 409, "The balances of that time can still change");
 pub(crate) const PRECONDITION_REQUIRED: OwnCode =
     OwnCode("PRECONDITION_REQUIRED", 428, "The request does not say which revision it replaces");
-pub(crate) const SIGNER_FAILED: OwnCode =
-    OwnCode("SIGNER_FAILED", 503, "The signer of the account has failed");
+pub(crate) const SIGNER_FAILED: OwnCode = OwnCode(
+    "SIGNER_FAILED",
+    503,
+    "The signer of the account has failed, or the gateway lacks a secret",
+);
 pub(crate) const LEDGER_UNAVAILABLE: OwnCode =
     OwnCode("LEDGER_UNAVAILABLE", 503, "No validator has given the gateway a usable answer");
 
@@ -312,6 +316,14 @@ fn of_terms(error: &TermsError) -> Rejection {
             return Rejection::own(LEDGER_UNAVAILABLE, error);
         }
         TermsError::SecretMissing => return Rejection::own(SIGNER_FAILED, error),
+        TermsError::FormerKeyMissing(key) => {
+            let why = format!(
+                "this gateway lacks a former key of the account with the address {}, so it cannot tell what that key has \
+                 written: give it all `later_secret_files` and `successors`, in their order",
+                address_of(key)
+            );
+            return Rejection::own(SIGNER_FAILED, why);
+        }
         TermsError::NotTakeable(_) | TermsError::NothingHeldAlone(..) => {
             return Rejection::own(INSUFFICIENT_FUNDS, error).in_field("amount");
         }

@@ -23,6 +23,7 @@ use crate::{
     LOG_TARGET,
     accounts::later::{KnownSigner, LaterKeys, Source},
     call::{Call, log},
+    handlers::Answer,
     rejection::{LEDGER_UNAVAILABLE, Rejection, SIGNER_FAILED},
 };
 
@@ -157,6 +158,33 @@ impl Call<'_> {
         let names = self.names().filter(has_signed).collect();
         self.service.threads.run(|| self.look_up_again(&later, names)).await;
         !later.is_empty()
+    }
+
+    /// Withdraws the conflicts among the answers to writes, unless this replica has all their keys. Without one it does not
+    /// recognise a repetition, and would refuse a write that is committed.
+    pub(crate) async fn confirm_conflicts(&self, answers: &mut [Answer]) {
+        let mut conflicts: Vec<&mut Rejection> = Vec::new();
+        for answer in answers {
+            conflicts.extend(answer.as_mut().err().filter(|it| it.0.status == 409));
+        }
+        if conflicts.is_empty() {
+            return;
+        }
+        let is_key_used = conflicts.iter().any(|it| it.0.code == ErrorCode::IdempotencyKeyUsed);
+        let check = || -> Result<(), Rejection> {
+            self.service.directory.check_secrets(self.client)?;
+            if is_key_used {
+                for key in self.signers().unwrap_or_default() {
+                    self.client.check_former_keys(&key)?;
+                }
+            }
+            Ok(())
+        };
+        if let Err(doubt) = self.service.threads.run(check).await {
+            for conflict in conflicts {
+                conflict.clone_from(&doubt);
+            }
+        }
     }
 
     /// A failure shows when the key is used.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_client::{Builder, Client, ShardList, Shards, keys::address_of};
+use cairn_client::{Builder, Client, ShardList, Shards};
 use cairn_gateway::{Config, Gateway, Overrides, THREADS_MAX};
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -18,6 +18,7 @@ use crate::{
         profile::{Connection, Settings},
     },
     first_access,
+    key::printed_public,
 };
 
 /// The name of the file in which `init` saves the first API key.
@@ -194,8 +195,5 @@ fn export(
         })?;
     }
     note!("sums and the feed lack {name} unless it is opened: give its name to POST /v1/accounts");
-    let public_key = key.public().to_string();
-    let address = address_of(&key.public());
-    let json = json!({ "public_key": public_key, "address": address });
-    Ok(Printed::fields(&[("address", address), ("public key", public_key)], json))
+    Ok(printed_public(key.public(), key.signer()))
 }

@@ -131,7 +131,7 @@ pub(super) fn proven(key: &MemberKey) -> Result<PublicKey, Failure> {
 }
 
 /// Payers are given the address and its public key, also if a successor signs for it.
-fn printed_public(key: PublicKey, signer: PublicKey) -> Printed {
+pub(crate) fn printed_public(key: PublicKey, signer: PublicKey) -> Printed {
     let mut fields = vec![("address", address_of(&key)), ("public key", key.to_string())];
     let mut json = json!({ "public_key": key.to_string(), "address": address_of(&key) });
     if signer != key {

@@ -65,6 +65,8 @@ impl<'a> Builder<'a> {
     pub(super) fn catch_up(builder: &mut Option<Self>, service: &'a Service) -> Result<View> {
         let shards = service.ledger.all();
         let tips = shards.iter().map(Tip::current).collect::<Result<Vec<_>>>()?;
+        // Otherwise a sealed reference would stay closed, in the index and on a page that a cursor passes.
+        service.directory.check_secrets(service.ledger.first())?;
         if let Some(known) = builder
             && !known.is_usable(&tips)?
         {

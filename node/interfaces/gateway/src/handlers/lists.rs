@@ -24,7 +24,8 @@ pub(crate) async fn write(call: &Call<'_>) -> Answer {
             "cannot be given for a list that is not atomic: give each write its `idempotency_key`";
         return Err(Rejection::at(IDEMPOTENCY_KEY, ErrorCode::ParamInvalid, why));
     }
-    let answers = each::commit(call).await;
+    let mut answers = each::commit(call).await;
+    call.confirm_conflicts(&mut answers).await;
     Ok(threads.run(|| results(call, answers)).await)
 }
 

@@ -1,6 +1,6 @@
 //! Changes the secret, and moves an account to a signer.
 
-use cairn_client::{ErrorCode, keys::parse_key};
+use cairn_client::{ErrorCode, keys::parse_key, ledger::protocol::Protocol};
 
 use super::{Answer, accounts::limit};
 use crate::{
@@ -15,7 +15,8 @@ use crate::{
 const PAGE_SIZE: usize = 1000;
 
 const WARNING: &str = "earlier secrets still control each account whose name is not kept, until its first use: give the \
-                       names that you know to POST /v1/accounts";
+                       names that you know to POST /v1/accounts. The move of an account ends its allowances, its open \
+                       offers and the use of its exported key";
 
 /// Each page can be repeated, at any replica.
 pub(crate) fn change(call: &Call<'_>) -> Answer {
@@ -26,6 +27,7 @@ pub(crate) fn change(call: &Call<'_>) -> Answer {
         name: None,
     }])?;
     let (directory, fingerprint) = (&call.service.directory, call.body.required(FIELD)?);
+    call.client.require(Protocol::V7)?;
     let limit = limit(call)?.unwrap_or(PAGE_SIZE);
     let refused = |why: &str| Err(call.body.rejection(FIELD, ErrorCode::FieldValue, why));
     let known = call.service.accounts.fingerprints();
@@ -60,8 +62,9 @@ pub(crate) fn move_to_signer(call: &Call<'_>) -> Answer {
     else {
         return Err(refused("is that of no file in this replica's `successors` of the account"));
     };
+    call.client.require(Protocol::V7)?;
     call.keep_names(&[name])?;
-    if call.move_to(name, wanted)? != wanted {
+    if call.client.present_signer(&key)? != key || call.move_to(name, wanted)? != wanted {
         return Err(refused("is that of a key before the account's present one"));
     }
     Ok(Reply::of(Object::default().text("signer", &key)))

@@ -26,7 +26,7 @@ const MOVED_ACCOUNTS: Schema = Schema { name: "MovedAccounts", fields: &[
     required("complete", Boolean, "False until the last page: repeat the request with `next` as its `cursor`"),
     required("accounts", NUMBER,  "The accounts of this page for which no earlier secret signs"),
     optional("lost",     TEXTS,   "Its other accounts: a key that the gateway lacks has replaced theirs"),
-    required("warning",  Text,    "What earlier secrets still control"),
+    required("warning",  Text,    "What earlier secrets still control, and what a move ends"),
     NEXT,
 ]};
 

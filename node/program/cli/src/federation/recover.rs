@@ -39,6 +39,9 @@ const DOCUMENT_BYTES_MAX: u64 = 4 << 20;
 /// Time for the validators to fetch the recovery, connect anew and elect a leader.
 const QUORUM_WITHIN: Duration = Duration::from_secs(60);
 
+/// Neither a backup nor a validator knows of blocks that it never got.
+const UNDONE: &str = "any later blocks: idempotency keys that they closed, keys that they replaced and allowances that they revoked work again (docs/guides/recovery.md)";
+
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub(crate) struct Recover {
@@ -292,6 +295,7 @@ fn apply(documents: &[PathBuf], port: &AdminPort<'_>) -> Result<Printed, Failure
     let mut fields = vec![
         ("recovered", format!("the chain continues with block {height}")),
         ("kept", kept_blocks(&header)),
+        ("undone", UNDONE.to_owned()),
         (
             "next",
             format!(

@@ -5,6 +5,8 @@ use std::{
     sync::{Arc, PoisonError, RwLockReadGuard},
 };
 
+use cairn_ledger::protocol::Protocol;
+
 use super::{Directory, DirectoryKeys};
 use crate::{Client, Result, SigningKey, TermsError, keys::MasterSecret};
 
@@ -63,7 +65,11 @@ impl Directory {
     }
 
     /// Fails unless it has every secret that has been in force.
-    pub(super) fn check_secrets(&self, client: &Client) -> Result<()> {
+    pub fn check_secrets(&self, client: &Client) -> Result<()> {
+        match client.require(Protocol::V7) {
+            Err(error) if error.needs_upgrade() => return Ok(()),
+            result => result?,
+        }
         client.current_height()?;
         let keepers = client.successors(&self.keys.keeper.public())?.successors;
         let all = self.all_keys();

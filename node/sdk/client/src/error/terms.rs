@@ -35,7 +35,7 @@ pub enum TermsError {
     ReasonOfRecall,
     /// A [directory](crate::directory) was used with a secret that this one lacks.
     #[error(
-        "the names of accounts have moved to a secret that this gateway lacks: give it all `later_secret_files`, in their order. If you have no such secret, a stranger has used an earlier one"
+        "this gateway lacks a secret that is or was in force, so its answer could be wrong: give it all `later_secret_files`, in their order. If you have no such secret, a stranger has used an earlier one"
     )]
     SecretMissing,
     /// The class of this name has no authority.

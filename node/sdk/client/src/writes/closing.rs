@@ -52,6 +52,8 @@ pub fn close_key(
         return Err(error);
     }
     for shard in open {
+        // A former key may have written it in a form that only its secret finds.
+        shard.first_shard().check_former_keys(payer)?;
         let sent = shard.send_closing(name, payer, end);
         // The write, or another closing, may have come first.
         match (shard.final_key(name, payer), sent) {

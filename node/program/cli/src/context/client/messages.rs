@@ -172,7 +172,7 @@ fn remedy(code: &ErrorCode) -> &'static str {
             "; cairn status says why, and --stale reads old data unless the node has lost its blocks"
         }
         ErrorCode::KeyReplaced => {
-            "; sign with the successor's file, which cairn key replace has written. cairn key signer prints the present signer"
+            "; sign with the successor's file, which cairn key replace has written, or export a gateway's account again. cairn key signer prints the present signer"
         }
         ErrorCode::KeyNotSuccessor => {
             "; cairn key signer prints the present signer. Repeat cairn key replace if it has not finished"
