@@ -102,9 +102,9 @@ class Gateway:
 
 
 def key_of(step: Step) -> str:
-    """A step without an idempotency key is a new payment each time, but a hold ends once."""
-    ends_hold = step.get("do") in ("claim", "refund", "cancel")
-    return str(step.get("key", f"{step['do']} {step['id']} {step.get('amount')}" if ends_hold else uuid4()))
+    """A step without an idempotency key is a new payment each time, but a hold ends once, and so does a payment."""
+    is_once = step.get("do") in ("claim", "refund", "cancel", "reverse")
+    return str(step.get("key", f"{step['do']} {step['id']} {step.get('amount')}" if is_once else uuid4()))
 
 
 def words(problem: Step) -> str:

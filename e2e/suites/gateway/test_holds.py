@@ -145,13 +145,22 @@ class Holds(Case):
         too_much = self.refund(paid, amount="6.01")
         self.assertEqual(too_much.problem, (409, "REFUND_TOO_LARGE", "amount"))
         self.assertIn("6.00 of the 10.00", too_much.json["detail"])
-        rest = self.refund(paid)
+        rest = self.refund(paid, "rest")
         self.assertEqual(self.api.get(f"transactions/{rest.json['transaction_id']}")["metadata"], {"reverses": paid})
-        for key in (None, "again"):
-            again = self.refund(paid, key, self.replica, metadata={"other": 1})
-            self.assertEqual((again.text, again.headers["Idempotent-Replayed"]), (rest.text, "true"))
+        again = self.refund(paid, "rest", self.replica)
+        self.assertEqual((again.text, again.headers["Idempotent-Replayed"]), (rest.text, "true"))
+        self.assertEqual(self.refund(paid, "another").problem[:2], (409, "REFUND_TOO_LARGE"))
         self.assertEqual(self.refund(paid, amount="0.01").status, 409)
         self.assert_balances("100.00", "100.00")
+
+    def test_a_whole_refund_answers_only_its_own_key(self) -> None:
+        paid = self.pay("10")
+        first = self.refund(paid, "first")
+        self.assertEqual(self.refund(paid, "second").problem[:2], (409, "REFUND_TOO_LARGE"))
+        writes = [{"reverse": {"transaction_id": paid, "by": "shop"}, "idempotency_key": "listed"}]
+        [item] = self.api.post("writes", {"atomic": False, "writes": writes})["items"]
+        self.assertEqual(item["status"], 409)
+        self.assertEqual(self.refund(paid, "first", self.replica).text, first.text)
 
     def test_a_part_with_a_key_is_paid_once(self) -> None:
         paid = self.pay("10")
@@ -242,9 +251,9 @@ class Holds(Case):
         for signer in ("shop", "bank"):
             paid = self.pay("10")
             self.refund(paid, amount="4")
-            rest = self.command(signer, "asset", "reverse", paid)
+            self.command(signer, "asset", "reverse", paid)
             self.assert_balances("100.00", "100.00")
-            self.assertIn(self.refund(paid).json["transaction_id"], rest.values())
+            self.assertEqual(self.refund(paid).problem[:2], (409, "REFUND_TOO_LARGE"))
             self.assertEqual(self.refund(paid, amount="1").status, 409)
 
     def test_a_reversal_within_a_grant_needs_no_external(self) -> None:

@@ -1,7 +1,7 @@
 //! Refunds of a payment, in whole or in parts.
 
 use cairn_client::{
-    Client, Difference, Error, ErrorCode, PaymentError, PublicKey, Reversal, TransactionId,
+    Client, Difference, Error, ErrorCode, PaymentError, PublicKey, Reversal, Sent, TransactionId,
     writes::{
         Step,
         refunds::{Refundable, Repayment},
@@ -29,11 +29,11 @@ struct Payment<'a> {
 /// What the ledger shows of a payment.
 enum Found {
     Payment(Box<Refundable>),
-    /// The reversal of all of a payment that is pruned.
+    /// The reversal of all of a payment that is pruned, for a request without an idempotency key.
     Reversal(Repayment),
 }
 
-/// A request for the rest of a payment that has none needs no transaction.
+/// If nothing is left, the plan fails, and the idempotency key finds the first answer of a repetition.
 pub(crate) fn refund(call: &Call<'_>) -> Plan {
     let is_whole = is_for_everything(&call.body);
     let receiver = call.signer(&call.body, "by")?;
@@ -42,7 +42,7 @@ pub(crate) fn refund(call: &Call<'_>) -> Plan {
     let refundable = refundable.unnamed(call.element.is_none() && call.idempotency_key.is_none());
     let asset = refundable.asset();
     let amount = if is_whole { None } else { Some(amount(&call.body, scale_of(call, &asset)?)?) };
-    if is_whole && refundable.completion().is_some() {
+    if payment.repeated(call, &refundable)?.is_some() {
         return Ok(Vec::new());
     }
     // Among other writes, the steps would go to the home of the asset, whose idempotency keys stop no rival.
@@ -96,7 +96,7 @@ pub(crate) fn refunded(call: &Call<'_>, outcome: Outcome) -> Answer {
     })
 }
 
-/// The receiver or the authority may have been faster. That is success for a request without an amount.
+/// The receiver or the authority may have been faster. That is success for a request without an amount and a key.
 fn failed(call: &Call<'_>, error: Error) -> Answer {
     if error.is_transient() || matches!(error, Error::OutcomeUnknown { .. }) {
         return Err(error.into());
@@ -132,7 +132,9 @@ impl<'a> Payment<'a> {
                 Ok(Found::Payment(Box::new(refundable)))
             }
             Err(error) if error.is_pruned() => match self.repayments()?[..] {
-                [whole] if is_for_everything(&call.body) => Ok(Found::Reversal(whole)),
+                [whole] if is_for_everything(&call.body) && call.idempotency_key.is_none() => {
+                    Ok(Found::Reversal(whole))
+                }
                 _ => {
                     let why = "is pruned, or a transaction that shows its payer or its refunds. It may be refunded already: look in your books before you pay back by a transfer";
                     Err(Rejection::at(PAYMENT, ErrorCode::Pruned, why))
@@ -146,7 +148,29 @@ impl<'a> Payment<'a> {
         Ok(self.shard.repayments(self.id, self.receiver)?)
     }
 
-    /// The answer to a request without an amount, if nothing is left to pay back.
+    /// The refund that has left nothing, if the request has no amount and counts as its repetition. A key says that the
+    /// request is another one, except for a whole reversal before protocol 7 that has recorded no key: earlier
+    /// releases have ignored the key of such a request.
+    fn repeated(
+        &self,
+        call: &Call<'_>,
+        refundable: &Refundable,
+    ) -> Result<Option<Sent>, Rejection> {
+        let Some(last) = refundable.completion().filter(|_| is_for_everything(&call.body)) else {
+            return Ok(None);
+        };
+        if call.idempotency_key.is_none() {
+            return Ok(Some(last));
+        }
+        if !matches!(self.repayments()?[..], [whole] if whole.id == last.id) {
+            return Ok(None);
+        }
+        let made = self.shard.transaction(&last.id)?;
+        let has_term = made.register_terms().is_some_and(|terms| terms.repays.is_some());
+        Ok((!has_term && made.group().is_none()).then_some(last))
+    }
+
+    /// The answer to such a repetition.
     fn first_reversal(&self, call: &Call<'_>) -> Result<Option<Reply>, Rejection> {
         if !is_for_everything(&call.body) {
             return Ok(None);
@@ -154,7 +178,7 @@ impl<'a> Payment<'a> {
         match self.find(call)? {
             Found::Reversal(whole) => self.reply(call, whole, true).map(Some),
             Found::Payment(refundable) => {
-                let Some(mut sent) = refundable.completion() else { return Ok(None) };
+                let Some(mut sent) = self.repeated(call, &refundable)? else { return Ok(None) };
                 sent.asset = call.ledger.id_at_home(&sent.asset)?;
                 Ok(Some(Reply::written(sent)))
             }
