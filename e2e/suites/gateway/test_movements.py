@@ -158,7 +158,7 @@ class Movements(Case):
         pay(ours, eur, "customers:bob", "shop", "10", "INV-2")
         ours.post("reversals", {"transaction_id": paid, "by": "customers:bob", "amount": "0.5"})
 
-        [row] = ours.get("movements?reference=INV-1")["items"]
+        row, _refund = ours.get("movements?reference=INV-1")["items"]
         expected = {"account": "customers:bob", "kind": "received", "amount": "25.50", "asset_id": eur}
         expected |= {"reference": "INV-1", "transaction_id": paid}
         self.assertEqual(row, row | expected | {"counterparties": [{"address": bank}]})
@@ -191,6 +191,37 @@ class Movements(Case):
             "since=2027-01-02&until=2027-01-01": (400, "PARAM_INVALID", "until"),
         }.items():
             self.assertEqual(ours.ask("GET", f"movements?{query}").problem, problem)
+
+    def test_an_order_has_the_end_of_its_hold_and_its_refund_and_both_sides_sum_alike(self) -> None:
+        ours, theirs = self.serve(self.config), self.serve(configure(self.stack), 1)
+        eur, shop = self.money(ours), theirs.open("shop")["address"]
+
+        def hold(reference: str) -> str:
+            body = {"asset": eur, "from": "bank", "to_address": shop, "amount": "100", "until": FAR}
+            return str(ours.post("holds", body | {"metadata": {"reference": reference}})["transaction_id"])
+
+        def amounts(api: Caller, reference: str) -> list[str]:
+            return [amount for _, amount in listed(api, f"reference={reference}")]
+
+        captured, cancelled, renamed, _open = (hold(f"ORD-{at}") for at in range(1, 5))
+        paid = theirs.post(f"holds/{captured}/capture", {"by": "shop", "amount": "60.10"})["transaction_id"]
+        theirs.post("reversals", {"transaction_id": paid, "by": "shop", "amount": "10"})
+        theirs.post(f"holds/{cancelled}/cancel", {"by": "shop"})
+        theirs.post(f"holds/{renamed}/capture", {"by": "shop", "amount": "1", "metadata": {"reference": "OWN"}})
+        self.assertEqual(amounts(theirs, "ORD-1"), ["0.00", "60.10", "-10.00"])
+        self.assertEqual(amounts(ours, "ORD-1"), ["-100.00", "39.90", "10.00"])
+        self.assertEqual(amounts(ours, "ORD-2"), ["-100.00", "100.00"])
+        self.assertEqual([amounts(theirs, it) for it in ("ORD-3", "OWN")], [["0.00"], ["1.00"]])
+
+        [payer] = ours.get(f"movements/sums?counterparty_address={shop}")["items"]
+        [receiver] = theirs.get("movements/sums")["items"]
+        self.assertEqual([payer.get(it) for it in ("paid", "received", "held")], ["61.10", "10.00", "100.00"])
+        self.assertEqual([receiver.get(it) for it in ("received", "paid", "incoming")], ["61.10", "10.00", "100.00"])
+
+        key = self.export("bank")[0]
+        self.command("erase", captured, "--yes", "--wait-confirmed", f"--key={key}", f"--url={self.ledger.urls}")
+        self.assertEqual(amounts(theirs, "ORD-1"), [])
+        self.assertNotIn("ORD-1", json.dumps(follow(theirs)[0]))
 
     def test_a_period_is_final_only_after_a_later_block(self) -> None:
         api = self.serve(self.config)
@@ -277,6 +308,9 @@ class Movements(Case):
         self.assertEqual((opened["reference"], opened["metadata"]), ("S-1", {"reference": "S-1"}))
         whole = admin.get("movements?reference=S-1")
         self.assertEqual((len(whole["items"]), "unseen" in whole), (2, False))
+        admin.post("reversals", {"transaction_id": opened["transaction_id"], "by": "customers:ann"})
+        self.assertEqual(listed(books, "reference=S-1"), [("customers:ann", "7"), ("customers:ann", "-7")])
+        self.assertNotIn("S-1", json.dumps(follow(shop)[0]))
         for query in "account=treasury", "prefix=staff:", "counterparty=treasury":
             self.assertEqual(shop.ask("GET", f"movements?{query}").status, 403, query)
 

@@ -7,6 +7,7 @@
 //! | module | does |
 //! |---|---|
 //! | `rows` | turns the lines of a statement into rows, and reads their references |
+//! | `origins` | finds the hold or the payment whose reference a row has |
 //! | `index` | keeps the rows, and lists them by account, prefix, asset, counterparty and reference |
 //! | `blocks` | identifies a branch of the chain, and finds the keys that new blocks concern |
 //! | `builder` | brings the index up to date |
@@ -17,6 +18,7 @@ mod blocks;
 mod builder;
 mod cursor;
 mod index;
+mod origins;
 mod rows;
 mod scratch;
 #[cfg(test)]
@@ -38,6 +40,7 @@ use parking_lot::{Condvar, Mutex};
 pub(crate) use self::{
     blocks::transactions,
     index::Facet,
+    origins::has_own_reference,
     rows::{Metadata, Row, readers_in},
     view::{Found, Selection, View},
 };

@@ -18,6 +18,7 @@ use super::{
     blocks::{self, TRANSACTIONS_MAX, Tip, transactions, unusable},
     cursor::{Named, Position, short},
     index::{Account, Facet, Index},
+    origins,
     rows::{Metadata, Row, readers_in, split},
     view::View,
 };
@@ -50,7 +51,9 @@ pub(super) struct Builder<'a> {
 struct Line {
     movement: Movement,
     row: Row,
-    /// Whether its reference is sealed, or its amount may have several parts.
+    /// Whether it ends a hold or is a refund, and has no reference.
+    needs_origin: bool,
+    /// Whether it needs an origin, its reference is sealed, or its amount may have several parts.
     needs_transaction: bool,
 }
 
@@ -234,14 +237,19 @@ impl<'a> Builder<'a> {
                 net: entry.movement.net,
                 counterparties: entry.movement.counterparties.clone(),
                 refund_of: entry.refund_of,
+                origins: Vec::new(),
                 reference: reference.map(|text| self.index.facet(Facet::Reference(&text))),
                 is_sealed,
             };
             row.counterparties.sort_unstable();
             let is_mixed = entry.movement.kind == MovementKind::Sent
                 && (entry.movement.retired > 0 || entry.moved.is_some());
-            let needs_transaction = is_sealed || is_mixed || row.counterparties.len() > 1;
-            items.push(Line { movement: entry.movement, row, needs_transaction });
+            let follows =
+                row.refund_of.is_some() || row.net.escrow_in < 0 || row.net.escrow_out < 0;
+            let needs_origin = follows && row.reference.is_none() && !is_sealed;
+            let needs_transaction =
+                needs_origin || is_sealed || is_mixed || row.counterparties.len() > 1;
+            items.push(Line { movement: entry.movement, row, needs_origin, needs_transaction });
         }
         Lines { items, next: page.next_cursor }
     }
@@ -250,7 +258,10 @@ impl<'a> Builder<'a> {
         for lines in lines.chunks(TRANSACTIONS_MAX) {
             let needed = lines.iter().filter(|(_, line)| line.needs_transaction);
             let ids = Vec::from_iter(needed.map(|(_, line)| line.row.transaction));
-            let found = transactions(self.client(shard), &ids)?;
+            let mut found = transactions(self.client(shard), &ids)?;
+            let following = lines.iter().filter(|(_, line)| line.needs_origin);
+            let following = following.map(|(_, line)| line.row.transaction).collect();
+            origins::read_all(self.client(shard), following, &mut found)?;
             let readers = Vec::from_iter(found.values().flat_map(readers_in));
             let names = self.service.directory.own_names(self.service, readers)?;
             for (account, line) in lines {
@@ -263,7 +274,11 @@ impl<'a> Builder<'a> {
                 }
                 let rows = match found.get(&row.transaction).filter(|_| line.needs_transaction) {
                     Some(transaction) => {
-                        self.open_reference(&mut row, transaction, &names);
+                        if line.needs_origin {
+                            row.origins = origins::chain(transaction, &found);
+                        }
+                        let source = row.origins.last().map_or(transaction, |id| &found[id]);
+                        self.read_reference(&mut row, source, &names);
                         split(row, &line.movement, transaction)
                     }
                     None => vec![row],
@@ -279,12 +294,17 @@ impl<'a> Builder<'a> {
         Ok(())
     }
 
-    fn open_reference(
+    fn read_reference(
         &self,
         row: &mut Row,
         transaction: &Parsed,
         names: &HashMap<PublicKey, String>,
     ) {
+        if !row.origins.is_empty() {
+            let Metadata { reference, is_sealed, .. } = Metadata::opened(transaction, None);
+            row.reference = reference.map(|text| self.index.facet(Facet::Reference(&text)));
+            row.is_sealed = is_sealed;
+        }
         if row.is_sealed {
             let mut keys = ReaderKeys::default();
             for name in readers_in(transaction).iter().filter_map(|reader| names.get(reader)) {

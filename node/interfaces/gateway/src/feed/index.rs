@@ -256,7 +256,10 @@ impl Index {
         let sealed = row.is_sealed.then(|| self.facet(Facet::Sealed));
         let readable = row.reference.or_else(|| sealed.map(|_| self.facet(Facet::Closed)));
         let mut keys = list_keys(account, readable.into_iter().chain(sealed), place);
-        keys.extend(readable.map(|_| [REFERENCED, &row.transaction.0, place].concat()));
+        if readable.is_some() {
+            let sources = row.origins.iter().chain([&row.transaction]);
+            keys.extend(sources.map(|id| [REFERENCED, &id.0, place].concat()));
+        }
         keys
     }
 

@@ -30,6 +30,9 @@ pub(crate) struct Row {
     /// All of them, sorted.
     pub(crate) counterparties: Vec<PublicKey>,
     pub(crate) refund_of: Option<TransactionId>,
+    /// See [`super::origins::chain`]. The reference is that of the last one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) origins: Vec<TransactionId>,
     pub(super) reference: Option<Tag>,
     pub(super) is_sealed: bool,
 }

@@ -39,6 +39,7 @@ impl World {
                 net: Amounts::default(),
                 counterparties: Vec::new(),
                 refund_of: None,
+                origins: Vec::new(),
                 reference: Some(self.index.facet(Facet::Reference(&height.to_string()))),
                 is_sealed: false,
             };

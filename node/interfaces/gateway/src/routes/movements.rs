@@ -24,7 +24,7 @@ const COUNTERPARTY: Field = optional(
 const COUNTERPARTY_ADDRESS: Field =
     optional("counterparty_address", Text, "Only movements with this address on the other side");
 const REFERENCE: Field =
-    optional("reference", Text, "Only movements with exactly this `metadata.reference`");
+    optional("reference", Text, "Only movements with exactly this `reference`");
 const PLACE: Field = optional("cursor", Text, "`cursor` or `next` of an earlier page, or `now`");
 const SELECTION: Field = optional(
     "selection",
@@ -63,7 +63,7 @@ const MOVEMENT: Schema = Schema { name: "Movement", fields: &[
     ASSET_ID, COUNTERPARTIES, TRANSACTION_ID, HEIGHT, SHARD,
     optional("refund_of", Id,     "The payment that it pays back. Only a real refund has it"),
     optional("hold_id",   Id,     "The hold that it begins or ends"),
-    optional("reference", Text,   "`metadata.reference`, unless it is sealed against this credential"),
+    optional("reference", Text,   "`metadata.reference`, or else that of the hold that it ends or the payment that it pays back, unless it is sealed against this credential"),
     SHOWN_METADATA, ERASED,
 ]};
 
@@ -86,8 +86,10 @@ const PAGE: Schema = Schema { name: "MovementPage", fields: &[
 const SUM: Schema = Schema { name: "MovementSum", fields: &[
     COUNTERPARTIES, ASSET_ID,
     required("amount",    Amount, "`received` less `paid`"),
-    required("received",  Amount, "The sum of the positive amounts"),
-    required("paid",      Amount, "The sum of the negative amounts, without its sign"),
+    required("received",  Amount, "What the accounts have got, without what returns from their holds"),
+    required("paid",      Amount, "What they have given. A hold counts with what is captured of it"),
+    optional("held",      Amount, "The change of what they have put into holds, also expired ones"),
+    optional("incoming",  Amount, "The change of what holds have for them, also expired ones"),
     required("movements", NUMBER, "How many movements were added up"),
 ]};
 

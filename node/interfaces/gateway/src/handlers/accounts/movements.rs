@@ -19,7 +19,9 @@ use super::{Answer, PAGE_SIZE, is_final, limit, until_ms};
 use crate::{
     accounts::check_name,
     call::Call,
-    feed::{Facet, Found, Metadata, Selection, View, readers_in, transactions},
+    feed::{
+        Facet, Found, Metadata, Row, Selection, View, has_own_reference, readers_in, transactions,
+    },
     grants::{Mention, Role},
     rejection::{ACCOUNT_UNKNOWN, LEDGER_UNAVAILABLE, Rejection},
     reply::{Object, Reply},
@@ -168,7 +170,7 @@ fn add_items(call: &Call<'_>, rows: &[Found], items: &mut Vec<Object>) -> Result
     let mut read = HashMap::<TransactionId, Parsed>::new();
     for (at, shard) in call.ledger.all().iter().enumerate() {
         let of_shard = rows.iter().filter(|found| found.shard == at);
-        let ids = Vec::from_iter(of_shard.map(|found| found.row.transaction));
+        let ids = Vec::from_iter(of_shard.flat_map(|found| sources(&found.row)));
         read.extend(transactions(shard, &ids)?);
     }
     let mut keys = Vec::from_iter(read.values().flat_map(readers_in));
@@ -184,8 +186,13 @@ fn add_items(call: &Call<'_>, rows: &[Found], items: &mut Vec<Object>) -> Result
             let why = "a validator lacks the name of an account, or it was erased just now: repeat the request";
             return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
         };
-        let metadata =
-            Metadata::opened(transaction, reader_keys(call, account, transaction, &names).as_ref());
+        let open =
+            |it: &Parsed| Metadata::opened(it, reader_keys(call, account, it, &names).as_ref());
+        let mut metadata = open(transaction);
+        if !found.row.origins.is_empty() {
+            let source = sources(&found.row).map(|id| &read[&id]).find(|it| has_own_reference(it));
+            metadata.reference = source.and_then(|it| open(it).reference);
+        }
         // The ledger decides, because the reference may be erased by now, or sealed against this credential.
         let wanted = call.parameters.text("reference");
         if wanted.is_none() || wanted == metadata.reference.as_deref() {
@@ -200,6 +207,11 @@ fn add_items(call: &Call<'_>, rows: &[Found], items: &mut Vec<Object>) -> Result
         }
     }
     Ok(bytes)
+}
+
+/// The transactions that may have the reference of a row, the nearest first.
+fn sources(row: &Row) -> impl Iterator<Item = TransactionId> {
+    [row.transaction].into_iter().chain(row.origins.iter().copied())
 }
 
 /// The keys of the own readers of a transaction, as far as the credential may use them.

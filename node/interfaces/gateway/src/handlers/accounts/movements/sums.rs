@@ -20,6 +20,8 @@ struct Sum {
     movements: u64,
     received: i128,
     paid: i128,
+    held: i128,
+    incoming: i128,
 }
 
 /// Each page reads all selected rows, and keeps only its own sums. They are sorted by [`group`].
@@ -35,17 +37,23 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
     let mut sums = BTreeMap::new();
     let mut has_more = false;
     let has_ended = view.walk(&selection, &mut view.start(), &mut |found| {
-        let (group, own) = (group(&found.row), found.row.net.own);
+        let (group, net) = (group(&found.row), found.row.net);
+        // A hold is its payer's until it is captured, so both sides count the same payments.
+        let own = net.own + net.escrow_out;
         if Some(group) > after {
             let sum = sums.entry(group).or_insert(Sum {
                 first: found.row,
                 movements: 0,
                 received: 0,
                 paid: 0,
+                held: 0,
+                incoming: 0,
             });
             sum.movements += 1;
             sum.received += own.max(0);
             sum.paid -= own.min(0);
+            sum.held += net.escrow_out;
+            sum.incoming += net.escrow_in;
         }
         if sums.len() > limit {
             sums.pop_last();
@@ -62,13 +70,16 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
     let keys =
         Vec::from_iter(sums.values().flat_map(|sum| sum.first.counterparties.iter().copied()));
     let names = call.service.directory.names(call, &keys)?;
-    let item = |Sum { first, movements, received, paid }: &Sum| {
+    let item = |Sum { first, movements, received, paid, held, incoming }: &Sum| {
+        let unless_zero = |shares: i128| (shares != 0).then(|| first.decimals.text(shares));
         Object::default()
             .list("counterparties", parties(&first.counterparties, &names))
             .text("asset_id", &first.asset)
             .text("amount", &first.decimals.text(received - paid))
             .text("received", &first.decimals.text(*received))
             .text("paid", &first.decimals.text(*paid))
+            .optional_text("held", unless_zero(*held))
+            .optional_text("incoming", unless_zero(*incoming))
             .json("movements", movements)
     };
     let next = sums.keys().next_back().filter(|_| has_more).map(Hash::to_string);
