@@ -223,6 +223,24 @@ class Provenance(Lots):
         self.assertEqual((ended["frozen_descendants"], ended["changed_descendants"]), ([germ], 3))
         self.assertIsNone(self.pay(bread, "shop", "ann"))
 
+    def test_the_end_of_a_recall_leaves_no_part_frozen_in_silence(self) -> None:
+        self.declared("oats", authority=AUTHORITY)
+        oats = self.lot("oats", "oats", "10")
+        [flakes] = self.split(oats, "5", flakes="5")
+        act = {"authority": "agency", "asset": oats, "reason": "ergot"}
+        self.api.post("freezes", act | {"descendants": True})
+        key = self.config.with_name("recalling.key")
+        run("gateway", "export", "agency", f"--config={self.config}", f"--out={key}").check_returncode()
+        end = ["authority", "unfreeze", f"--asset={oats}", "--reason=tested", f"--key={key}"]
+        refused = run(*end, f"--url={self.ledger.urls}")
+        self.assertEqual((refused.returncode, "--no-descendants" in refused.stderr), (1, True))
+        self.assert_status(oats, "frozen")
+        self.assertEqual(self.api.post("unfreezes", act).get("unreached"), [flakes])
+        self.command(*end, "--no-descendants")
+        self.assert_status(flakes, "frozen")
+        self.command(*end, "--descendants")
+        self.assert_status(flakes, "in_force")
+
     def test_a_recall_names_what_it_cannot_stop(self) -> None:
         self.declared("milk", authority=AUTHORITY)
         self.declared("cheese")

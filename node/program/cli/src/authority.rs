@@ -72,7 +72,7 @@ pub(super) struct Freeze {
     /// With --asset: also all that was made from it, which is a recall or its end
     #[arg(long, requires = "asset")]
     descendants: bool,
-    /// With --asset: only the asset itself. The freeze of an asset with parts needs this or --descendants
+    /// With --asset: only the asset itself. The freeze of an asset with parts, and the end of a recall, need this or --descendants
     #[arg(long, requires = "asset", conflicts_with = "descendants")]
     no_descendants: bool,
     #[command(flatten)]
@@ -219,6 +219,9 @@ fn set_frozen(
             "nothing is frozen: assets such as {part} were made from it. Add --descendants to freeze them too, or --no-descendants to leave them free"
         )));
     }
+    if let Some(asset) = asset.filter(|_| !frozen && !no_descendants) {
+        check_not_recalled(&ledgers, asset)?;
+    }
     // The freeze of a mistyped key would leave the right one free.
     known_keys::check(
         target.owner.filter(|_| frozen),
@@ -273,6 +276,21 @@ fn set_frozen(
         note!("warning: what this freeze does not stop is not known: {why}");
     }
     Ok(report(&subject, &done))
+}
+
+/// Fails if the recall of a lot keeps a part frozen. A ledger without a search index cannot tell, and takes the end too.
+fn check_not_recalled(ledgers: &Ledgers, lot: TransactionId) -> Result<(), Failure> {
+    let parts = ledgers.first()?.library().all_descendants(&lot).unwrap_or_else(|why| {
+        note!("warning: it is not known whether a recall keeps parts of it frozen: {why}");
+        Vec::new()
+    });
+    let Some(part) = parts.iter().find(|part| part.state.recall == Some(lot)) else {
+        return Ok(());
+    };
+    Err(Failure::general(format!(
+        "nothing has changed: its recall keeps assets such as {} frozen. Add --descendants to free them too, or --no-descendants to leave them frozen",
+        part.asset.id
+    )))
 }
 
 /// Freezes an asset and its descendants, or ends that.

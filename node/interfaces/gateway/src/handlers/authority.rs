@@ -181,9 +181,9 @@ fn freeze_state(call: &Call<'_>, frozen: bool, sent: Vec<Sent>) -> Answer {
         let mut changed = Vec::new();
         let recall = recall(call, frozen, &mut changed);
         state = state.and(recall.map_err(|cause| unfinished(cause, changed.len()))?);
-    } else if frozen && call.body.has("asset") {
-        // An error must not hide that the freeze is committed.
-        let unreached = not_stopped(call);
+    } else if call.body.has("asset") {
+        // An error must not hide that the change is committed.
+        let unreached = unreached(call, frozen);
         state = state.flag("unreached_unknown", unreached.is_err());
         let mut unreached = unreached.unwrap_or_default();
         state = state.flag("more_unreached", unreached.len() > UNREACHED_MAX);
@@ -224,12 +224,18 @@ fn unfinished(mut cause: Rejection, changed: usize) -> Rejection {
 
 const UNREACHED_MAX: usize = 100;
 
-/// The descendants of the asset that have shares, and are not frozen.
-fn not_stopped(call: &Call<'_>) -> Result<Vec<TransactionId>, Rejection> {
+/// After a freeze, the descendants that have shares and are not frozen. After its end, those that its recall has frozen.
+fn unreached(call: &Call<'_>, frozen: bool) -> Result<Vec<TransactionId>, Rejection> {
     let asset = call.asset_id(&call.body, "asset")?;
     let parts = call.ledger.home(&asset)?.all_descendants(&asset)?.into_iter();
-    let sellable = parts.filter(|part| part.state.frozen_by.is_none() && !part.holders.is_empty());
-    Ok(sellable.map(|part| part.asset.id).collect())
+    let left = parts.filter(|part| {
+        if frozen {
+            part.state.frozen_by.is_none() && !part.holders.is_empty()
+        } else {
+            part.state.recall == Some(asset)
+        }
+    });
+    Ok(left.map(|part| part.asset.id).collect())
 }
 
 /// Whether the transaction of a freeze only uses up its key. A pruned one counts as a freeze, so its id is shown.

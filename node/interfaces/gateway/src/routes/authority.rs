@@ -72,7 +72,7 @@ const FREEZE_STATE: Schema = Schema { name: "FreezeState", fields: &[
     optional("frozen_descendants", List(&Id), "With `descendants`: the assets made from it that are frozen now"),
     optional("changed_descendants", NUMBER, "With `descendants`: how many freezes of them, or ends, this request has committed"),
     optional("unreached_unknown", Boolean, "True if what was made from it could not be read"),
-    optional("unreached",      List(&Id), "After a freeze: assets made from it that their owners can still sell. Without `descendants`, up to 100"),
+    optional("unreached",      List(&Id), "After a freeze: assets made from it that their owners can still sell. After an end without `descendants`: those that its recall keeps frozen. Without `descendants`, up to 100"),
     optional("more_unreached", Boolean, "True if there are more than those"),
     PRUNED,
 ]};
