@@ -161,6 +161,18 @@ class Shards(unittest.TestCase):
         self.assertEqual([(row["amount"], row["status"]) for row in balances], [("5", "unchecked")] * 3)
         self.assertEqual(WithDamagedBlocks.reads, 1)
 
+    def test_a_lot_that_is_withdrawn_on_another_shard_is_not_in_force(self) -> None:
+        lot = self.coin("miller", 10)
+
+        def statuses() -> list[str]:
+            return [self.api.get(f"assets/{lot}")["status"], self.ledger.command("asset", "show", lot)["status"]]
+
+        self.move(lot, "miller", 10, 1)
+        self.assertEqual(statuses(), ["in_force"] * 2)
+        act = {"authority": "court", "asset": lot, "from": "miller", "amount": "10", "reason": "ergot"}
+        self.api.post("withdrawals", act)
+        self.assertEqual(statuses(), ["unchecked"] * 2)
+
     def test_a_refund_in_a_list_counts_on_the_shard_of_its_payment(self) -> None:
         asset, other = self.create("buyer", 100, 0), self.create("seller", 5, 1)
         self.api.post("transfers", payment(asset, "buyer", "seller", 50))

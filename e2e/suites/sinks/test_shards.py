@@ -279,10 +279,12 @@ def test_no_move_keeps_a_part_of_a_withdrawn_lot_in_force(story: Story, postgres
     rye, meal = lot_with_part("rye")
     story.run(0, "alice", f"asset move {rye} 8 --to-ledger shard-1 --to {alice}")
     assert_status(meal, "unchecked")
+    assert_status(rye, "unchecked")
     home = story.get(0, "links")["chain"]
     voucher = hashlib.sha256(b"cairn/voucher/1" + bytes.fromhex(home + rye)).hexdigest()
     story.run(1, "alice", f"asset move {voucher} 8 --to-ledger shard-0 --to {alice}")
     assert_status(meal, "in_force")
+    assert_status(rye, "in_force")
 
 
 def test_the_spender_signs_a_use_and_publishes_no_sealed_key(story: Story, postgres: Postgres) -> None:

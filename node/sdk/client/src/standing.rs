@@ -1,6 +1,6 @@
 //! What the rules of a register say about an asset, and the handovers between its custodians.
 
-use cairn_api_types::registers::{Admissions, AssetState, Standing};
+use cairn_api_types::registers::{Admissions, AssetState, AssetStatus, Standing};
 use cairn_base::clock;
 use cairn_ledger::{
     protocol::Protocol,
@@ -22,7 +22,7 @@ use crate::{
 struct Shown {
     state: Option<AssetState>,
     /// A validator that gives it leaves out only a state that is empty.
-    status: Option<IgnoredAny>,
+    status: Option<AssetStatus>,
     class: Option<IgnoredAny>,
     kind: Option<String>,
     #[serde(default)]
@@ -128,7 +128,26 @@ impl Client {
         }
         state.parents_unchecked |=
             shown.may_be_retired(&state) || shown.is_unchecked() && self.has_registers()?;
+        // Its home does not see a withdrawal on another shard.
+        if state.moved_away && shown.status == Some(AssetStatus::Unchecked) {
+            state.parents_unchecked = state.parents_unchecked || !self.circulates_elsewhere(asset);
+        }
         Ok(state)
+    }
+
+    /// Whether another shard answers that it has shares of an asset.
+    fn circulates_elsewhere(&self, asset: &TransactionId) -> bool {
+        let Some(shards) = self.shards() else { return false };
+        let has_shares = |shard: &Self| -> Result<bool> {
+            let answer = shard.read_asset(&shards.id_on(shard, asset)?)?;
+            if answer.status == 404 {
+                return Ok(false);
+            }
+            let shown: Shown = answer.json()?;
+            Ok(!shown.is_gone())
+        };
+        let mut others = shards.all().iter().filter(|shard| shard.index() != self.index());
+        others.any(|shard| has_shares(shard).unwrap_or(false))
     }
 
     /// Whether the attestations of a class with `admits` admit a key.

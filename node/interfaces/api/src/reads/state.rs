@@ -117,7 +117,16 @@ impl StateReader {
         match asset.kind {
             AssetKind::Asset => {
                 let state = self.asset_state(query, asset, as_of)?;
-                self.with_status(query, state, as_of)
+                // An authority may have withdrawn it on another shard.
+                let is_elsewhere = state.moved_away
+                    && self.is_complete()
+                    && query.rules_of_asset(asset.id)?.grants(Power::Withdraw)
+                    && query.ending(asset.id, as_of)?.is_elsewhere;
+                let mut judged = self.with_status(query, state, as_of)?;
+                if is_elsewhere && judged.status == Some(AssetStatus::InForce) {
+                    judged.status = Some(AssetStatus::Unchecked);
+                }
+                Ok(judged)
             }
             AssetKind::Statement => self.judge_attestation(query, asset.id, as_of),
             _ => Ok(Judged::default()),

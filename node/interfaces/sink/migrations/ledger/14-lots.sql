@@ -47,7 +47,8 @@ BEGIN
                   OR (SELECT true FROM transactions WHERE asset_id = lineage.id AND metadata->'$cairn' ? 'authority' LIMIT 1))
                AS with_acts,
            bool_or(id <> asset AND (SELECT home_id IS NOT NULL FROM assets WHERE id = lineage.id)) AS has_voucher,
-           array_agg(id) FILTER (WHERE id <> asset AND (SELECT true FROM move_steps WHERE asset_id = lineage.id LIMIT 1)) AS with_moves,
+           array_agg(id) FILTER (WHERE (id <> asset OR NOT EXISTS (SELECT FROM unspent WHERE asset_id = asset))
+                                   AND (SELECT true FROM move_steps WHERE asset_id = lineage.id LIMIT 1)) AS with_moves,
            EXISTS (SELECT FROM unspent WHERE asset_id = asset)
                OR EXISTS (SELECT FROM move_steps WHERE asset_id = asset) AS has_shares,
            bool_or((SELECT expires_at <= now() FROM expiries WHERE asset_id = lineage.id)) AS is_expired

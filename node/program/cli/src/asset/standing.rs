@@ -135,10 +135,12 @@ impl Caveats {
                 format!("it was made from asset {id}: cairn asset show {id} says why"),
             )
         });
-        let unchecked = self
-            .state
-            .parents_unchecked
-            .then(|| ("parents", "not all of them were checked for a freeze".to_owned()));
+        let (name, text) = if self.state.moved_away {
+            ("unchecked", "it, or what it was made from, may be withdrawn on another ledger")
+        } else {
+            ("parents", "not all of them were checked for a freeze")
+        };
+        let unchecked = self.state.parents_unchecked.then(|| (name, text.to_owned()));
         let withdrawn_parents = self.state.withdrawn_parents.iter().map(|id| {
             (
                 "PARENT WITHDRAWN",
