@@ -199,6 +199,7 @@ fn other_flags_bring_no_erased_row_back(market: &Market) {
     assert_eq!(market.run(import)["resubmitted"], true);
     market.write("guests.csv", "name,floor\nAnn,3\n");
     market.refuses(import, erased);
+    market.refuses(import, "confirms these columns for later imports");
 
     market.write("guests.csv", "name,room\nBen,2\nCleo,3\n");
     erase(&market.list(&format!("{import} --again 2-3"))[0]);
@@ -218,6 +219,7 @@ fn other_flags_bring_no_erased_row_back(market: &Market) {
         market.refuses(&format!("{import} {flags}"), resembles);
     }
     market.write("guests.csv", "name,room,note\nAnn,1.0,late\n");
+    assert_eq!(market.run(&format!("{import} --skip-changed --dry-run"))["new"], 0);
     assert_eq!(statuses(&format!("{import} --skip-changed")), ["skipped"]);
     assert_eq!(market.run(&format!("{import} --field note="))["resubmitted"], true);
     assert_eq!(market.run("query assets --class guest --count")["count"], 5);

@@ -89,7 +89,7 @@ pub(crate) struct Arguments {
     /// With --dry-run: show every row
     #[arg(long, requires = "dry_run")]
     all: bool,
-    /// With --dry-run: ask the ledger, and show only the rows that are not imported yet
+    /// With --dry-run: ask the ledger, and show only the rows that are not imported yet. --skip-changed does that too
     #[arg(long, requires = "dry_run")]
     new: bool,
     #[command(flatten)]
@@ -126,7 +126,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             "--amount-column needs one --to at most, without an amount",
         ));
     }
-    let uses_ledger = !dry_run || *new || arguments.class.is_some();
+    let may_skip =
+        *dry_run && arguments.skip_changed && context.profile.keys(&arguments.signer).is_ok();
+    let uses_ledger = !dry_run || *new || may_skip || arguments.class.is_some();
     let client = uses_ledger.then(|| target(arguments, context)).transpose()?;
     let class = arguments.class.as_ref().zip(client.as_ref());
     let class = class.map(|(name, client)| TargetClass::fetch(name, client)).transpose()?;
@@ -150,7 +152,7 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     }
     let Some(client) = client.filter(|_| !dry_run) else {
         let missing = rows.iter().filter(|(_, existing)| existing.is_none());
-        let new = new.then(|| missing.map(|(draft, _)| draft.asset).collect());
+        let new = (*new || may_skip).then(|| missing.map(|(draft, _)| draft.asset).collect());
         return Ok(preview::printed(&plan, new, arguments.all));
     };
     if let Some(header) = &plan.header {
@@ -166,7 +168,7 @@ fn key(
     context: &Context,
 ) -> Result<Option<SigningKey>, Failure> {
     if arguments.dry_run && !arguments.new {
-        if class.is_none() {
+        if class.is_none() && !arguments.skip_changed {
             return Ok(None);
         }
         if context.profile.keys(&arguments.signer).is_err() {

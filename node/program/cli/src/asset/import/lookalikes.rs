@@ -225,7 +225,8 @@ impl EarlierAssets {
         if let Some(id) = erased.suspect(rows, !found.is_empty()).filter(|_| !has_unique_field) {
             let why = format!(
                 "an asset that you have issued was erased, such as {id}, and other flags or columns may have made it \
-                 of the row: remove the erased rows from the file, and for the others {REMEDY}"
+                 of the row: remove the erased rows from the file, and for the others {REMEDY}. \
+                 That confirms these columns for later imports, which then write an erased row again if the file has it"
             );
             let others =
                 new.iter().map(|draft| draft.asset.row).filter(|row| !found.contains_key(row));

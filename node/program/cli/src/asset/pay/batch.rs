@@ -159,7 +159,9 @@ impl Group<'_> {
                     match ledger.compare(payment, committed)? {
                         None => {}
                         Some(_) if needs_equal => continue,
-                        Some(how) => faults.add(payment.row, conflict(committed.id, how)),
+                        Some(how) => {
+                            faults.add(payment.row, conflict(payment, committed, how, ledger))
+                        }
                     }
                     payment.mark_paid_earlier(committed);
                     alike.remove(at);

@@ -152,6 +152,11 @@ impl Ledger for Payer<'_> {
         }))
     }
 
+    fn metadata_of(&self, committed: Committed) -> Option<Json> {
+        let whole = Json::parse(self.read.borrow().get(&committed.id)?.bytes()).ok()?;
+        Some(whole["metadata"].clone())
+    }
+
     fn last_payments(&self, recipients: &[Vec<&Payment>]) -> Result<Vec<LastPayments>, Failure> {
         let mut all = vec![Vec::new(); recipients.len()];
         for (home, shard) in self.shards.iter().enumerate() {

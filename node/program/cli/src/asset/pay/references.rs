@@ -111,7 +111,7 @@ fn mark_by_keys(
             false => Some(Difference::Asset),
         };
         if let Some(difference) = difference {
-            faults.add(payment.row, conflict(committed.id, difference));
+            faults.add(payment.row, conflict(payment, committed, difference, ledger));
         }
         payment.mark_paid_earlier(committed);
     }

@@ -4,7 +4,7 @@ use std::{collections::HashMap, path::Path, rc::Rc};
 
 use cairn_base::exit::Failure;
 use cairn_client::{Decimals, Difference, Height, TransactionId, ledger::condition::Fingerprint};
-use cairn_tables::{Plan, RowRange, UnitColumn};
+use cairn_tables::{Plan, RowRange, UnitColumn, json::Json};
 
 use super::{
     batch, other_flags, references,
@@ -47,6 +47,9 @@ pub(super) trait Ledger {
 
     /// The first output of such a transaction. `None` if its block is pruned. Fails if it has another key.
     fn paid_by(&self, committed: Committed, key: &str) -> Result<Option<Paid>, Failure>;
+
+    /// The metadata of such a transaction, if it is among those that were read ahead.
+    fn metadata_of(&self, committed: Committed) -> Option<Json>;
 
     /// Each element of `recipients` has the rows of one asset and recipient.
     fn last_payments(&self, recipients: &[Vec<&Payment>]) -> Result<Vec<LastPayments>, Failure>;

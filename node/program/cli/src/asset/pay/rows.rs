@@ -1,13 +1,18 @@
 //! The payment of each row, and its line in the output.
 
-use std::{collections::HashMap, rc::Rc};
+use std::{
+    collections::{BTreeSet, HashMap},
+    rc::Rc,
+};
 
 use cairn_base::exit::Failure;
-use cairn_client::{Condition, Difference, Height, TransactionId, ledger::signature::is_sound};
-use cairn_tables::{Payout, references};
+use cairn_client::{
+    Condition, Difference, Height, TransactionId, ledger::signature::is_sound, seal::Sealed,
+};
+use cairn_tables::{Payout, json::Json, references};
 use serde_json::{Value, json};
 
-use super::review::{Asset, Committed, Review};
+use super::review::{Asset, Committed, Ledger, Review};
 use crate::{
     asset::{recipient::Recipient, show::signers_of, table::shares_in},
     console::{
@@ -73,14 +78,39 @@ pub(super) struct Lines {
 }
 
 /// What is wrong with a row that differs from the transaction of its idempotency key.
-pub(super) fn conflict(id: TransactionId, difference: Difference) -> String {
+pub(super) fn conflict(
+    payment: &Payment,
+    committed: Committed,
+    difference: Difference,
+    ledger: &impl Ledger,
+) -> String {
     if difference == Difference::Metadata {
-        return "this is paid already, but with other metadata, such as another spelling of the reference"
-            .to_owned();
+        let own = Json::parse(payment.metadata.as_bytes()).unwrap_or_default();
+        let field = ledger.metadata_of(committed).and_then(|earlier| other_field(&own, &earlier));
+        let which = field.map_or_else(
+            || "such as another spelling of the reference".to_owned(),
+            |name| format!("in `{}`", harmless(&name)),
+        );
+        return format!("this is paid already, but with other metadata, {which}");
     }
+    let id = committed.id;
     format!(
         "the reference was paid by transaction {id}, which has {difference}; a further payment needs a new reference"
     )
+}
+
+/// The first field of the metadata that differs, and is not sealed.
+fn other_field(own: &Json, earlier: &Json) -> Option<String> {
+    let mut names = BTreeSet::<&str>::new();
+    for metadata in [own, earlier] {
+        if let Json::Object(members) = metadata {
+            names.extend(members.iter().map(|(name, _)| name.as_str()));
+        }
+    }
+    names.remove("$cairn");
+    names.retain(|name| own[*name] != earlier[*name]);
+    names.retain(|name| Sealed::readers_in(&earlier[*name].to_string()).is_empty());
+    names.first().map(|name| (*name).to_owned())
 }
 
 impl Payment {

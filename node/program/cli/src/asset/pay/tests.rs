@@ -100,6 +100,11 @@ impl Ledger for Memory {
         Ok(Some(self.transactions[usize::from(committed.id.0[0])].paid))
     }
 
+    fn metadata_of(&self, committed: Committed) -> Option<Json> {
+        let earlier = &self.transactions[usize::from(committed.id.0[0])];
+        Json::parse(earlier.metadata.as_bytes()).ok()
+    }
+
     fn last_payments(&self, recipients: &[Vec<&Payment>]) -> Result<Vec<LastPayments>, Failure> {
         self.recipients_read.set(self.recipients_read.get() + recipients.len());
         let last = |rows: &Vec<&Payment>| {
@@ -464,7 +469,7 @@ fn other_flags_and_columns_pay_no_row_again() {
             (orders, by_order, Ok("100 200")),
             (orders, by_job,   Err("rows 2-3: the value in column \"Order\" is a paid reference")),
             (orders, as_batch, Err("rows 2-3: the value in column \"Order\" is a paid reference")),
-            (orders, "--reference-column Order --field Job=job", Err("paid already")),
+            (orders, "--reference-column Order --field Job=job", Err("other metadata, in `job`")),
             ("recipient,amount|@B,1|@C,3", "--batch jan", Err("row 2: you have last paid…under a reference")),
             ("recipient,amount,Order|@B,1,O-1|@C,2,O-2", "--reference-column Order", Ok("")),
         ],
