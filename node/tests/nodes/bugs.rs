@@ -83,8 +83,8 @@ bugs! {
     refund_beyond_limit: RefundBeyondLimit, ["Register"] => "too large a refund",
     block_tree_has_wrong_leaves: BlockTreeHasWrongLeaves, ["Register", "RestoreOne|RestoreAll"] => "extends a digest",
     // Rules that only the register checks.
-    replaced_key_signs: ReplacedKeySigns, ["Register|Signers"] => "a replaced key signs",
-    allowance_overspent: AllowanceOverspent, ["Register|Signers"] => "an allowance is exceeded",
+    replaced_key_signs: ReplacedKeySigns, ["Register"] => "a replaced key signs",
+    allowance_overspent: AllowanceOverspent, ["Register"] => "an allowance is exceeded",
     // Readers beside a liar.
     signer_believes_marks: SignerBelievesMarks, ["FalseMark", "!Pruning"] => "false absence",
     sink_leaves_its_checkpoint: SinkLeavesItsCheckpoint,

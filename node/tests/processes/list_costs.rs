@@ -233,6 +233,8 @@ fn a_recall_and_its_end_stop_with_their_request_and_a_repetition_completes_them(
     client.freeze(&FreezeTarget::Asset(parts[0]), "stolen", &[office]).unwrap();
     // The end spares the part that was frozen by itself, and the piece of that part.
     for (frozen, changed, left) in [(true, 3, 4), (false, 2, 2)] {
+        let change = if frozen { Client::freeze } else { Client::unfreeze };
+        change(client, &FreezeTarget::Asset(lot), "mould", &[office]).unwrap();
         let request = RecallRequest { frozen, reason: "mould", keys: &authority, end: None };
         let mut sent = Vec::new();
         let ended = RequestEnd::default();

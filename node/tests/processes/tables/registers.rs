@@ -241,7 +241,7 @@ fn other_flags_bring_no_erased_row_back(market: &Market) {
     let import = "asset import visits.csv --class visit";
     let imported = |file: &str, flags: &str| {
         market.write("visits.csv", file);
-        market.list(&format!("{import} {flags}"))
+        market.list(format!("{import} {flags}").trim_end())
     };
     let stops = |file: &str, flags: &str| {
         market.write("visits.csv", file);
