@@ -77,14 +77,14 @@ bugs! {
     observer_never_catches_up: ObserverNeverCatchesUp, ["Observer"] => "observer denies",
     carrier_never_settles: CarrierNeverSettles, ["Link"] => "moves are open",
     // Lots.
-    part_outlives_parent: PartOutlivesParent, ["Register"] => "a part outlives its parent",
-    recall_of_free_lot: RecallOfFreeLot, ["Register"] => "a free lot is recalled",
+    part_outlives_parent: PartOutlivesParent, ["Register|Signers"] => "a part outlives its parent",
+    recall_of_free_lot: RecallOfFreeLot, ["Register|Signers"] => "a free lot is recalled",
     // The tree of blocks.
-    refund_beyond_limit: RefundBeyondLimit, ["Register"] => "too large a refund",
+    refund_beyond_limit: RefundBeyondLimit, ["Register|Signers"] => "too large a refund",
     block_tree_has_wrong_leaves: BlockTreeHasWrongLeaves, ["Register", "RestoreOne|RestoreAll"] => "extends a digest",
     // Rules that only the register checks.
-    replaced_key_signs: ReplacedKeySigns, ["Register"] => "a replaced key signs",
-    allowance_overspent: AllowanceOverspent, ["Register"] => "an allowance is exceeded",
+    replaced_key_signs: ReplacedKeySigns, ["Register|Signers"] => "a replaced key signs",
+    allowance_overspent: AllowanceOverspent, ["Register|Signers"] => "an allowance is exceeded",
     // Readers beside a liar.
     signer_believes_marks: SignerBelievesMarks, ["FalseMark", "!Pruning"] => "false absence",
     sink_leaves_its_checkpoint: SinkLeavesItsCheckpoint,

@@ -34,7 +34,7 @@ pub(crate) const RETENTION_SECONDS: u64 = 30;
 pub(crate) const ONLY_THREAT: &str = "CAIRN_NODE_THREAT";
 
 /// The variable with the names of the only threats that stay in the rounds. The register is then left out, unless
-/// it names `Register`.
+/// it names `Signers`.
 pub(crate) const KEPT_THREATS: &str = "CAIRN_NODE_KEPT_THREATS";
 
 pub(crate) struct World {
@@ -75,7 +75,7 @@ pub(crate) fn run(seed: u64) {
     }
     let mut rounds = std::mem::take(&mut plan.rounds);
     if let Ok(kept) = env::var(KEPT_THREATS) {
-        plan.features.retain(|it| *it != Feature::Register || kept.contains("Register"));
+        plan.features.retain(|it| *it != Feature::Register || kept.contains("Signers"));
         for round in &mut rounds {
             round.threats.retain(|threat| kept.contains(&format!("{threat:?}")));
         }

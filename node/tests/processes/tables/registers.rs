@@ -245,7 +245,7 @@ fn other_flags_bring_no_erased_row_back(market: &Market) {
     };
     let stops = |file: &str, flags: &str| {
         market.write("visits.csv", file);
-        market.refuses(&format!("{import} {flags}"), erased);
+        market.refuses(format!("{import} {flags}").trim_end(), erased);
     };
     imported("name,room\nAnn,1\nBen,\nCleo,3\n", "--amount 5")[..2]
         .iter()
