@@ -10,7 +10,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
-from cairn_client import CairnError, Client, Prepared, SigningKey, Transient, transport
+from cairn_client import CairnError, Client, Prepared, SigningKey, Transient, cautions, transport
 from cairn_client.transaction import Share
 
 
@@ -87,3 +87,10 @@ def test_the_first_call_after_a_recovery_uses_nothing_from_before():
             node.recovery, node.height, node.decimals = recovery, height, decimals
             assert client.to_shares("usd", Decimal(100)) == 100 * 10**decimals
     assert node.refusals == ["HEIGHT_NOT_REACHED"] * 2
+
+
+def test_an_unchecked_asset_is_not_taken_to_be_in_force():
+    with pytest.raises(StopIteration) as ended:
+        next(cautions._of_state(None, "ab", {"parents_unchecked": True}))
+    [caution] = ended.value.value
+    assert "unchecked" in caution

@@ -99,6 +99,8 @@ async function ofState(client: Reads, asset: string, state: Api['AssetState']): 
     found.push(`asset ${asset} is made from ${parent.asset_id}, which is frozen by ${parent.frozen_by}`)
   for (const parent of state.withdrawn_parents ?? [])
     found.push(`asset ${asset} is made from ${parent}, which is withdrawn`)
+  if (state.parents_unchecked)
+    found.push(`asset ${asset} is unchecked: it, or an asset from which it is made, may be stopped`)
   return found
 }
 

@@ -150,6 +150,8 @@ def _of_state(session: Session, asset: str, state: models.AssetState) -> Flow[li
     found += [
         f"asset {asset} is made from {id}, which is withdrawn" for id in state.get("withdrawn_parents", ())
     ]
+    if state.get("parents_unchecked"):
+        found.append(f"asset {asset} is unchecked: it, or an asset from which it is made, may be stopped")
     return [message for message in found if message]
 
 
