@@ -258,7 +258,7 @@ fn other_flags_bring_no_erased_row_back(market: &Market) {
     let former =
         market.run(r#"asset create --class visit --data {"name":"Emil","room":5} --idempotent"#);
     imported("name,room\nFay,6\n", "");
-    erase(&former);
+    erase(&serde_json::json!({ "id": former["asset_id"] }));
     stops("name,room\nEmil,5\n", "--text room");
     imported("name,room\nGus,7\n", "--again 2");
     imported("name,room\nHana,8\n", "");
