@@ -13,10 +13,10 @@ use crate::{
     world::World,
 };
 
-const STRANGER: u8 = 4;
+const STRANGER: u8 = 14;
 const RECEIVER: u8 = 5;
 /// It owns none of the gifts' asset.
-const COSIGNER: u8 = 6;
+const COSIGNER: u8 = 17;
 
 /// The amount of each payment. The oldest output is a gift of this amount, so that a payer would prefer it.
 const PAID: u64 = 10;

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// The key whose shares the client reads.
-const OWNER: u8 = 6;
+const OWNER: u8 = 16;
 
 #[derive(Clone, Copy)]
 enum Lie {
