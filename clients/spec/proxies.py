@@ -28,6 +28,8 @@ FAULTS = (
     "backup_away",
 )
 SLOW_S = 0.5
+# The class in which a gateway keeps an account's name, before the account's first write.
+KEPT_NAME = re.compile(rb'"names-[0-9a-f]{16}"')
 
 
 class Network:
@@ -35,7 +37,7 @@ class Network:
         self.targets, self.ports = targets, range(first_port, first_port + len(targets))
         self.lock = threading.Lock()
         self.arm(None)
-        # The bodies of all writes, and the height of the last commit.
+        # The bodies of all writes but those of kept names, and the height of the last commit.
         self.sent: list[bytes] = []
         self.height = 0
         # The validator's port, the path and the body of the write that `held_request` has struck.
@@ -94,7 +96,7 @@ class Proxy(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         network, body = self.network, self.rfile.read(int(self.headers.get("Content-Length", 0)))
         is_write = b'"fulfillment"' in body
-        network.sent += [body] * is_write
+        network.sent += [body] * (is_write and not KEPT_NAME.search(body))
         is_down = network.is_down(self.target)
         # A list is an array, or has a transaction on each line.
         is_list = body.startswith(b"[") or b"}\n{" in body
