@@ -95,8 +95,8 @@ class Proxy(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         network, body = self.network, self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        is_write = b'"fulfillment"' in body
-        network.sent += [body] * (is_write and not KEPT_NAME.search(body))
+        is_write = b'"fulfillment"' in body and not KEPT_NAME.search(body)
+        network.sent += [body] * is_write
         is_down = network.is_down(self.target)
         # A list is an array, or has a transaction on each line.
         is_list = body.startswith(b"[") or b"}\n{" in body
