@@ -18,7 +18,7 @@ ENV REVISION=$REVISION SOURCE_DATE_EPOCH=$SECONDS
 RUN images/build.py --profile "$PROFILE" --folder --out /images
 
 FROM scratch AS cairn
-ARG VERSION=0.4.0
+ARG VERSION=0.5.0
 ARG REPOSITORY=cairndb/cairn
 ARG REVISION=unknown
 ARG CREATED=1970-01-01T00:00:00Z
@@ -37,7 +37,7 @@ USER 65532:65532
 ENTRYPOINT ["/usr/local/bin/cairn"]
 
 FROM scratch AS cairn-operator
-ARG VERSION=0.4.0
+ARG VERSION=0.5.0
 ARG REPOSITORY=cairndb/cairn
 ARG REVISION=unknown
 ARG CREATED=1970-01-01T00:00:00Z

@@ -2,8 +2,8 @@ apiVersion: v2
 name: cairn-operator
 description: The controller that runs the validators of BlockchainClusters
 type: application
-version: 0.4.0
-appVersion: 0.4.0
+version: 0.5.0
+appVersion: 0.5.0
 kubeVersion: ">=1.33.0-0"
 keywords: [blockchain, ledger, database, operator]
 home: https://github.com/cairndb/cairn
@@ -29,6 +29,6 @@ annotations:
       spec: {validators: [{name: alice}, {name: bob}, {name: carol}, {name: dave}]}
   artifacthub.io/images: |
     - name: cairn-operator
-      image: ghcr.io/cairndb/cairn-operator:0.4.0
+      image: ghcr.io/cairndb/cairn-operator:0.5.0
     - name: cairn
-      image: ghcr.io/cairndb/cairn:0.4.0
+      image: ghcr.io/cairndb/cairn:0.5.0

@@ -6,7 +6,7 @@ metadata:
   name: demo
   namespace: charts
   labels:
-    helm.sh/chart: cairn-cluster-0.4.0
+    helm.sh/chart: cairn-cluster-0.5.0
   annotations:
     cairndb.io/chart-members: |
       validators

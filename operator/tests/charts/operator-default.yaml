@@ -11,8 +11,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -33,8 +33,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 ---
 # Source: cairn-operator/templates/rbac.yaml
 # To check whether the installed CRD is older than the operator, and to read the zones of the nodes on which TiKV runs.
@@ -48,8 +48,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -70,8 +70,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -178,8 +178,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -201,8 +201,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
@@ -223,8 +223,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -241,8 +241,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-crd}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -257,8 +257,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -275,8 +275,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -298,8 +298,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator-lease}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -316,8 +316,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   selector:
     app.kubernetes.io/name: cairn-operator
@@ -338,8 +338,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -361,8 +361,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -381,8 +381,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cairn-operator-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cairn-operator-0.5.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -397,12 +397,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/cairndb/cairn-operator:0.4.0
+          image: ghcr.io/cairndb/cairn-operator:0.5.0
           imagePullPolicy: IfNotPresent
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=ghcr.io/cairndb/cairn:0.4.0
+            - --default-image=ghcr.io/cairndb/cairn:0.5.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=demo-cairn-operator
@@ -417,7 +417,7 @@ spec:
             - name: CAIRN_SECRETS_ROLE
               value: demo-cairn-operator-charts-secrets
             - name: CAIRN_OWN_IMAGE
-              value: ghcr.io/cairndb/cairn-operator:0.4.0
+              value: ghcr.io/cairndb/cairn-operator:0.5.0
           ports:
             - {name: admin, containerPort: 8080}
           # Independent of the API server, because a restart would not repair it.
@@ -464,8 +464,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   # Warnings are optional, so requests succeed if the policy cannot be evaluated.
   failurePolicy: Ignore
@@ -542,8 +542,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   # A rendered manifest of cairn-cluster, or a rollback, does not know what kubectl has changed since. The chart notes
   # its values in an annotation, as lines LIST[NAME].FIELD=JSON.
@@ -601,8 +601,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   # `kubectl apply` replaces a list as a whole, so a manifest would undo what others have changed since. kubectl keeps
   # the last manifest in an annotation, as JSON without spaces. A change that this one asks for differs from that one.
@@ -667,8 +667,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -719,8 +719,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -751,8 +751,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -792,8 +792,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -825,8 +825,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -854,8 +854,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -879,8 +879,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   # Without the CRD the policy cannot be evaluated, and Fail would then keep every Secret of the Kubernetes cluster.
   failurePolicy: Ignore
@@ -930,8 +930,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-advice
   validationActions: [Warn]
@@ -947,8 +947,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-members
   validationActions: [Deny]
@@ -964,8 +964,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-applied
   validationActions: [Deny]
@@ -981,8 +981,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-rules
   validationActions: [Deny]
@@ -998,8 +998,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-retention
   validationActions: [Deny]
@@ -1015,8 +1015,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets
   validationActions: [Deny]
@@ -1032,8 +1032,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-bindings
   validationActions: [Deny]
@@ -1049,8 +1049,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-roles
   validationActions: [Deny]
@@ -1066,8 +1066,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-dry-runs
   validationActions: [Deny]
@@ -1083,8 +1083,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-protection
   paramRef: {selector: {}, parameterNotFoundAction: Allow}

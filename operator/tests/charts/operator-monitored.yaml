@@ -11,8 +11,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -33,8 +33,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 ---
 # Source: cairn-operator/templates/rbac.yaml
 # To check whether the installed CRD is older than the operator, and to read the zones of the nodes on which TiKV runs.
@@ -48,8 +48,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -70,8 +70,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -178,8 +178,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -201,8 +201,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
@@ -223,8 +223,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -241,8 +241,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-crd}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -257,8 +257,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -275,8 +275,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -298,8 +298,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator-lease}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -316,8 +316,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   selector:
     app.kubernetes.io/name: cairn-operator
@@ -338,8 +338,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -361,8 +361,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -381,8 +381,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cairn-operator-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cairn-operator-0.5.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -403,7 +403,7 @@ spec:
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=ghcr.io/cairndb/cairn:0.4.0
+            - --default-image=ghcr.io/cairndb/cairn:0.5.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=demo-cairn-operator
@@ -468,8 +468,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     release: prometheus
 spec:
   # Alerts and recording rules of Cairn. Generated from dashboards/src/rules. docs/reference/alerts.md describes them.
@@ -644,8 +644,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     release: prometheus
 spec:
   selector:

@@ -11,8 +11,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 ---
 # Source: cairn-operator/templates/rbac.yaml
 # To check whether the installed CRD is older than the operator, and to read the zones of the nodes on which TiKV runs.
@@ -26,8 +26,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -50,8 +50,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [ledgerbackups]
@@ -73,8 +73,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -96,8 +96,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
@@ -118,8 +118,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -136,8 +136,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-crd}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -154,8 +154,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -177,8 +177,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -285,8 +285,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -393,8 +393,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator-lease}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -410,8 +410,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-finalizers}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -427,8 +427,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -444,8 +444,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-finalizers}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -461,8 +461,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -479,8 +479,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   selector:
     app.kubernetes.io/name: cairn-operator
@@ -501,8 +501,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -524,8 +524,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -544,8 +544,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cairn-operator-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cairn-operator-0.5.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -560,12 +560,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/cairndb/cairn-operator:0.4.0
+          image: ghcr.io/cairndb/cairn-operator:0.5.0
           imagePullPolicy: IfNotPresent
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=ghcr.io/cairndb/cairn:0.4.0
+            - --default-image=ghcr.io/cairndb/cairn:0.5.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=demo-cairn-operator
@@ -582,7 +582,7 @@ spec:
             - name: CAIRN_SECRETS_ROLE
               value: demo-cairn-operator-charts-secrets
             - name: CAIRN_OWN_IMAGE
-              value: ghcr.io/cairndb/cairn-operator:0.4.0
+              value: ghcr.io/cairndb/cairn-operator:0.5.0
           ports:
             - {name: admin, containerPort: 8080}
           # Independent of the API server, because a restart would not repair it.
@@ -629,8 +629,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   # Warnings are optional, so requests succeed if the policy cannot be evaluated.
   failurePolicy: Ignore
@@ -709,8 +709,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   # A rendered manifest of cairn-cluster, or a rollback, does not know what kubectl has changed since. The chart notes
   # its values in an annotation, as lines LIST[NAME].FIELD=JSON.
@@ -770,8 +770,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   # `kubectl apply` replaces a list as a whole, so a manifest would undo what others have changed since. kubectl keeps
   # the last manifest in an annotation, as JSON without spaces. A change that this one asks for differs from that one.
@@ -838,8 +838,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -892,8 +892,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -926,8 +926,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -969,8 +969,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1002,8 +1002,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1031,8 +1031,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1056,8 +1056,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   # Without the CRD the policy cannot be evaluated, and Fail would then keep every Secret of the Kubernetes cluster.
   failurePolicy: Ignore
@@ -1109,8 +1109,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-advice
   validationActions: [Warn]
@@ -1126,8 +1126,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-members
   validationActions: [Deny]
@@ -1143,8 +1143,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-applied
   validationActions: [Deny]
@@ -1160,8 +1160,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-rules
   validationActions: [Deny]
@@ -1177,8 +1177,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-retention
   validationActions: [Deny]
@@ -1194,8 +1194,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets
   validationActions: [Deny]
@@ -1211,8 +1211,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-bindings
   validationActions: [Deny]
@@ -1228,8 +1228,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-roles
   validationActions: [Deny]
@@ -1245,8 +1245,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-dry-runs
   validationActions: [Deny]
@@ -1262,8 +1262,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
 spec:
   policyName: demo-cairn-operator-charts-secrets-protection
   paramRef: {selector: {}, parameterNotFoundAction: Allow}

@@ -13,8 +13,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 spec:
   maxUnavailable: 1
@@ -38,8 +38,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 rules:
   - apiGroups: [apiextensions.k8s.io]
@@ -63,8 +63,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 rules:
   - apiGroups: [cairndb.io]
@@ -174,8 +174,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
@@ -200,8 +200,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -225,8 +225,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 rules:
   - apiGroups: [""]
@@ -246,8 +246,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ledgers-charts-crd}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -265,8 +265,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ledgers-charts}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -286,8 +286,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -312,8 +312,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ledgers-lease}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -333,8 +333,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 spec:
   ipFamilyPolicy: PreferDualStack
@@ -359,8 +359,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 spec:
   clusterIP: None
@@ -385,8 +385,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.4.0"
-    helm.sh/chart: cairn-operator-0.4.0
+    app.kubernetes.io/version: "0.5.0"
+    helm.sh/chart: cairn-operator-0.5.0
     team: ledger
 spec:
   replicas: 2
@@ -406,8 +406,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cairn-operator-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cairn-operator-0.5.0
         team: ledger
       annotations:
         kubectl.kubernetes.io/default-container: operator
@@ -422,12 +422,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: mirror.example:5000/all/cairndb/cairn-operator:0.4.0
+          image: mirror.example:5000/all/cairndb/cairn-operator:0.5.0
           imagePullPolicy: IfNotPresent
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=mirror.example:5000/all/cairndb/cairn:0.4.0
+            - --default-image=mirror.example:5000/all/cairndb/cairn:0.5.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=ledgers
@@ -447,7 +447,7 @@ spec:
             - name: CAIRN_WITHOUT_RESUME_KEYS
               value: "true"
             - name: CAIRN_OWN_IMAGE
-              value: mirror.example:5000/all/cairndb/cairn-operator:0.4.0
+              value: mirror.example:5000/all/cairndb/cairn-operator:0.5.0
             - name: TZ
               value: UTC
           ports:
