@@ -83,9 +83,11 @@ impl<'a> Servers<'a> {
     pub(super) fn check_placement(&self, federation: &Federation) -> anyhow::Result<()> {
         federation.wait_for(self.scenario, "TikvSpread", "True")?;
         let [pd, ..] = pods("pd");
-        let config = self.ask(&pd, "GET", "config/replicate")?;
+        // PD answers neither request while it elects a leader.
+        let (config, known) = self.scenario.until("PD describes its stores", || {
+            Ok((self.ask(&pd, "GET", "config/replicate")?, self.ask(&pd, "GET", "stores")?))
+        })?;
         ensure!(config["location-labels"] == "zone,host", "{config}");
-        let known = self.ask(&pd, "GET", "stores")?;
         ensure!(known["count"] == 3, "{known}");
         for entry in known["stores"].as_array().into_iter().flatten() {
             let store = &entry["store"];
