@@ -97,6 +97,12 @@ impl Access {
         self.has_own_keys(spec) || self.closes_admin_port_alone(spec)
     }
 
+    /// Whether a grant of classes limits what callers without a credential read. The image of a held ledger may not
+    /// know such grants.
+    pub(crate) fn can_grant_classes(self, spec: &BlockchainClusterSpec) -> bool {
+        self != Self::Held && !self.lets_anybody("read", spec)
+    }
+
     /// Whether callers without a credential have the right `read` or `write`.
     pub(crate) fn lets_anybody(self, right: &str, spec: &BlockchainClusterSpec) -> bool {
         match api_config(spec)["anonymous"].as_array() {

@@ -279,6 +279,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     let access = wanted_access(cluster, observed);
     let mut refusals = spec::check_fields(&cluster.spec);
     refusals.extend(access::check_plaintext(cluster, access));
+    refusals.extend(access::check_public_classes(&cluster.spec, access));
     refusals.extend(conflicts::check_tikv_prefix(&cluster.spec, observed));
     refusals.extend(conflicts::check_owners(&uid, observed));
     refusals.extend(volumes::check_sizes(&cluster.spec));

@@ -60,6 +60,17 @@ pub(super) fn check_plaintext(cluster: &BlockchainCluster, access: Access) -> Ve
     problems.into_iter().map(refusal).collect()
 }
 
+/// Refuses public classes in a ledger whose other assets would be public too.
+pub(super) fn check_public_classes(
+    spec: &BlockchainClusterSpec,
+    access: Access,
+) -> Option<Refusal> {
+    let message = "the other assets would not be closed: set spec.api.access to Credentials, without read in \
+        spec.config.api.anonymous";
+    let is_misleading = !spec.api.public_classes.is_empty() && !access.can_grant_classes(spec);
+    is_misleading.then(|| Refusal::invalid("spec.api.publicClasses", message.to_owned()))
+}
+
 /// The fields that expose a port in plain HTTP, each with its remedy.
 fn unconfined_listeners(spec: &BlockchainClusterSpec) -> Vec<(String, &'static str)> {
     let mut problems = Vec::new();

@@ -426,6 +426,14 @@ pub(super) fn answered_hosts() -> Rule {
     )
 }
 
+/// Anybody can declare a class under a free name, so a name must not open one.
+pub(super) fn class_ids() -> Rule {
+    rule(
+        "self.all(c, c.matches('^[0-9a-f]{64}$'))",
+        "name a class by its id, not by its name: 64 of 0-9 and a-f, as `cairn class show NAME` prints it",
+    )
+}
+
 /// A label's key.
 pub(super) fn label_key() -> Rule {
     rule(
@@ -485,7 +493,7 @@ pub(super) fn pod_metadata_is_ours() -> Vec<Rule> {
 }
 
 /// Fields of `config` that the operator writes, their types, and what to set instead.
-pub(super) const CONFIG_FIELDS: [(&str, &str, &str); 13] = [
+pub(super) const CONFIG_FIELDS: [(&str, &str, &str); 14] = [
     ("name", "string", "set spec.validators instead"),
     ("data", "string", "set spec.storage instead"),
     ("genesis", "string", "set spec.bootstrap instead"),
@@ -499,6 +507,7 @@ pub(super) const CONFIG_FIELDS: [(&str, &str, &str); 13] = [
     ("log_format", "string", "it is always json"),
     ("api.tls", "object", "set spec.api.tls instead"),
     ("api.keys", "object", "set spec.api.keysSecret instead"),
+    ("api.public_classes", "array", "set spec.api.publicClasses instead"),
 ];
 
 /// One rule for each of [`CONFIG_FIELDS`], and for the fields of `spec.tikv`.

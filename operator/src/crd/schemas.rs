@@ -14,6 +14,7 @@ fn refused(kind: &str) -> Value {
     match kind {
         "object" => json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true }),
         "string" => json!({ "type": "string", "maxLength": 1024 }),
+        "array" => json!({ "type": "array", "items": refused("string") }),
         _ => json!({ "type": kind }),
     }
 }
@@ -75,13 +76,8 @@ pub(super) fn config(_: &mut SchemaGenerator) -> Schema {
         ("tls", "object"),
         ("cache_mib", "integer"),
     ];
-    let tikv: serde_json::Map<_, _> = tikv
-        .into_iter()
-        .map(|(field, kind)| match kind {
-            "array" => (field.into(), json!({ "type": kind, "items": refused("string") })),
-            _ => (field.into(), refused(kind)),
-        })
-        .collect();
+    let tikv: serde_json::Map<_, _> =
+        tikv.into_iter().map(|(field, kind)| (field.into(), refused(kind))).collect();
     top.insert("tikv".into(), open(tikv.into()));
     with_rules(open(top.into()), rules::config_fields_are_ours())
 }

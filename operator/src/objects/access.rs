@@ -2,6 +2,7 @@
 //!
 //! An image that lacks a setting refuses it in `cairn.toml` and `links.toml`, and the operator cannot tell which image
 //! has it. So the file has only what all images know, and the rest is in variables, which those images ignore.
+//! Public classes are the exception: an image that cannot serve them must not seem to.
 
 use k8s_openapi::{
     api::core::v1::{EnvVar, KeyToPath, PodSpec},
@@ -33,6 +34,11 @@ pub(super) fn configure(checked: &Checked, config: &mut Value) {
     }
     if checked.own_keys().is_some() && checked.spec.api.keys_secret.is_none() {
         merge(config, &json!({ "api": { "keys": { "file": format!("{FOLDER}/{KEYS_FILE}") } } }));
+    }
+    // A ledger that is being closed keeps its former access until its callers have their keys.
+    let classes = &checked.spec.api.public_classes;
+    if !classes.is_empty() && checked.access.can_grant_classes(&checked.spec) {
+        merge(config, &json!({ "api": { "public_classes": classes } }));
     }
 }
 

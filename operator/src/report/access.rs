@@ -28,8 +28,17 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Finding {
     let mut rights = vec!["read", "write"];
     rights.retain(|right| access.lets_anybody(right, &input.cluster.spec));
     if rights.is_empty() && access.has_own_keys(&input.cluster.spec) {
-        let message =
-            format!("the first API key is in the Secret {}", own_keys_secret(input.cluster));
+        let spec = &input.cluster.spec;
+        let public = match (&spec.api.public_classes[..], &spec.network_policy.api_from[..]) {
+            ([], _) => "",
+            (_, []) if spec.network_policy.enabled => {
+                "; the public classes need none, but only this namespace reaches them until \
+                 spec.networkPolicy.apiFrom names others, such as an ingress controller"
+            }
+            _ => "; the public classes need none",
+        };
+        let secret = own_keys_secret(input.cluster);
+        let message = format!("the first API key is in the Secret {secret}{public}");
         return Finding::new(TYPE, True, Reason::CredentialsNeeded, message);
     }
     let rights = if rights.is_empty() { "do nothing".to_owned() } else { rights.join(" and ") };

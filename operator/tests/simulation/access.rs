@@ -84,6 +84,35 @@ fn only_the_spec_opens_an_api() {
 }
 
 #[test]
+fn public_classes_reach_all_nodes_of_a_ledger_that_is_otherwise_closed() {
+    let classes = json!(["c1".repeat(32)]);
+    let mut simulation = running(json!({
+        "api": { "publicClasses": classes },
+        "observers": { "keySecret": { "name": "a", "key": "b" } },
+    }));
+    let wanted = json!({ "keys": { "file": OWN_KEYS }, "public_classes": classes });
+    assert_eq!(config_of(&simulation, "alice")["api"], wanted);
+    let observers = object(&simulation, Kind::StatefulSet, "demo-observers").to_string();
+    assert!(observers.contains("public_classes"), "{observers}");
+    assert_eq!(*callers(&simulation), json!([{ "podSelector": {} }]));
+    let said = says(&simulation, "AccessDecided", "True CredentialsNeeded");
+    assert!(said.contains("spec.networkPolicy.apiFrom"), "{said}");
+
+    edit(&mut simulation, "/api/publicClasses", "[]");
+    restarts(&mut simulation);
+    assert_eq!(config_of(&simulation, "alice")["api"], json!({ "keys": { "file": OWN_KEYS } }));
+
+    for spec in [
+        json!({ "api": { "publicClasses": classes, "access": "Open" } }),
+        json!({ "api": { "publicClasses": classes }, "config": { "api": { "anonymous": ["read"] } } }),
+    ] {
+        let mut simulation = new_ledger(spec);
+        simulation.pass(usize::MAX);
+        says(&simulation, "SpecValid", "False SpecInvalid: spec.api.publicClasses: the other");
+    }
+}
+
+#[test]
 fn scrapers_get_no_blocks_from_a_ledger_that_anybody_may_read() {
     let open = json!({ "access": "Open" });
     for (spec, keys) in [

@@ -213,6 +213,8 @@ const REST: &[Row<'static>] = &[
     ("its log is where it is",      "config: {}", "config: {order: memory}", "set spec.order instead"),
     ("its certificate has a field", "config: {api: {rates: {key: {requests_per_s: 5}}}}", "config: {api: {tls: {certificates: a, key: b}}}", "set spec.api.tls instead"),
     ("its API keys have a field",   "config: {api: {anonymous: [read]}}", "config: {api: {keys: {file: a}}}", "set spec.api.keysSecret instead"),
+    ("its classes have a field",    "api: {publicClasses: []}", "config: {api: {public_classes: [a]}}", "set spec.api.publicClasses instead"),
+    ("classes are named by id",     "api: {publicClasses: [c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1]}", "api: {publicClasses: [diamond]}", "name a class by its id"),
     ("its TiKV has a field",        "config: {tikv: {collect_garbage: false}}", "config: {tikv: {prefix: a}}", "set spec.tikv instead"),
 ];
 
