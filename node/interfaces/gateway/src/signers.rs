@@ -14,7 +14,7 @@ use std::{
 use cairn_base::clock::Stopwatch;
 use cairn_client::{
     Client, Error, ErrorCode, MoveError, PaymentError, PublicKey, ShardError, SigningKey, Wait,
-    keys::{address_of, former_keys, shared_successor},
+    keys::{address_of, former_keys},
     writes::{Step, WriteRequest},
 };
 use tokio::task::block_in_place;
@@ -217,7 +217,7 @@ impl Call<'_> {
                 self.key_from(later, name, source).inspect_err(|_| is_last = false).ok()
             })
         };
-        let key = shared_successor(&present, formers.into_iter().map(former).collect());
+        let key = Arc::new(present.with_formers(formers.into_iter().map(former).collect()));
         let age = (!is_last).then(Stopwatch::start);
         later.remember(KnownSigner { name: name.into(), key: Arc::clone(&key), recoveries, age });
         Ok(key)

@@ -13,7 +13,7 @@ mod key_cache;
 #[cfg(test)]
 mod tests;
 
-use std::{borrow::Borrow, cell::OnceCell, collections::HashMap};
+use std::{borrow::Borrow, cell::OnceCell, collections::HashMap, sync::Arc};
 
 use cairn_simd::Term;
 use curve25519_dalek::{
@@ -254,6 +254,8 @@ pub struct SigningKey {
     external: Option<External>,
     /// The address for which it signs, if that is not its own key.
     address: Option<PublicKey>,
+    /// See [`SigningKey::formers`].
+    formers: Vec<Option<Arc<Self>>>,
 }
 
 impl SigningKey {
@@ -264,6 +266,7 @@ impl SigningKey {
             entropy: None,
             external: None,
             address: None,
+            formers: Vec::new(),
         }
     }
 
@@ -282,8 +285,23 @@ impl SigningKey {
     /// allowance. See [`crate::signers`]. Use it wherever the key of that address would do.
     #[must_use]
     pub fn signing_for(&self, address: PublicKey) -> Self {
+        let formers = if address == self.public() { self.formers.clone() } else { Vec::new() };
         let address = Some(address).filter(|address| *address != self.signer());
-        Self { key: self.key.clone(), external: self.external.clone(), address, ..*self }
+        Self { key: self.key.clone(), external: self.external.clone(), address, formers, ..*self }
+    }
+
+    /// The keys that have signed for its address before it, the newest first. `None` stands for a missing one.
+    #[doc(hidden)]
+    pub fn formers(&self) -> &[Option<Arc<Self>>] {
+        &self.formers
+    }
+
+    /// A copy of the key with these [former keys](Self::formers). The key of the address itself has none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_formers(&self, formers: Vec<Option<Arc<Self>>>) -> Self {
+        let formers = if self.address.is_some() { formers } else { Vec::new() };
+        Self { key: self.key.clone(), external: self.external.clone(), formers, ..*self }
     }
 
     /// The key that verifies its signatures.
@@ -298,12 +316,7 @@ impl SigningKey {
     /// signatures, so with other entropy the same content becomes another transaction.
     #[must_use]
     pub fn with_entropy(&self, entropy: [u8; 32]) -> Self {
-        Self {
-            key: self.key.clone(),
-            entropy: Some(entropy),
-            external: self.external.clone(),
-            ..*self
-        }
+        Self { entropy: Some(entropy), ..self.with_formers(self.formers.clone()) }
     }
 
     /// Signs a message. The same message always gives the same signature, unless the entropy

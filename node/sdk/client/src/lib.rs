@@ -133,11 +133,11 @@ pub use self::{
 /// Addresses, private keys, and the key files of the `cairn` command.
 pub mod keys {
     pub use cairn_api_types::address::{AddressError, address_of, parse_key};
+    #[doc(hidden)]
+    pub use cairn_keys::former_keys;
     pub use cairn_keys::{
         InvalidKey, KeyFileError, generate, load, parse, private_text, save, successor_of,
     };
-    #[doc(hidden)]
-    pub use cairn_keys::{former_keys, shared_successor};
 
     pub use crate::derivation::MasterSecret;
 }

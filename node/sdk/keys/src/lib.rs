@@ -31,7 +31,7 @@ use cairn_base::{
     text,
 };
 
-pub use self::succession::{former_keys, has_all_former_keys, shared_successor, successor_of};
+pub use self::succession::{former_keys, has_all_former_keys, successor_of};
 
 /// Maximum size of a key file in bytes, with room for 1,000 former keys; larger files are rejected.
 const KEY_FILE_BYTES_MAX: u64 = 64 << 10;

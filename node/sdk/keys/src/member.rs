@@ -95,7 +95,7 @@ impl MemberKey {
 
     fn signing_key(self) -> Result<SigningKey, Failure> {
         match self {
-            Self::Local(key) => Ok(SigningKey::from_seed(key.seed())),
+            Self::Local(key) => Ok(key.signing_for(key.public())),
             Self::External(signer) => {
                 signer.check_with(SECRET_MESSAGE)?;
                 SigningKey::external(signer.public(), move |it| signer.sign_unlimited(it))
