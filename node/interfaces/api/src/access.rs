@@ -5,6 +5,7 @@
 //! parts in this order:
 //!
 //! * `rights` defines the right that a request needs.
+//! * `classes` defines grants of single classes, which stand in for the right to read on some routes.
 //! * `credentials` finds the key or token in a request.
 //! * `keys` checks API keys.
 //! * `tokens` checks the tokens of an issuer, whose keys `issuer` fetches. `signatures` has the cryptography.
@@ -17,8 +18,8 @@
 use std::{net::IpAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use axum::{
-    extract::Request,
-    http::{Extensions, HeaderName},
+    extract::{MatchedPath, Request},
+    http::{Extensions, HeaderName, Method},
 };
 use cairn_base::clock::Stopwatch;
 use cairn_mempool::ClientId;
@@ -38,10 +39,12 @@ use crate::{
     error::ApiError,
     guard::Credential,
     pages::Pages,
+    readable::routes,
     server::{PeerAddress, Tls},
 };
 
 mod address;
+mod classes;
 mod credentials;
 mod hosts;
 mod issuer;
@@ -59,6 +62,7 @@ mod tests;
 
 pub use address::{Network, NotANetwork};
 pub use cairn_keys::api::{GeneratedKey, generate_key};
+pub use classes::{ClassId, ClassIds};
 pub use hosts::Hosts;
 pub use issuer::{KeySource, OidcSettings, is_secure_url, read_authorities};
 pub use keys::is_key_name;
@@ -68,6 +72,7 @@ pub use rights::Rights;
 pub(crate) use rights::is_write;
 pub use tokens::{ALGORITHMS, TokenRules};
 
+pub(crate) use classes::{ReadGrant, parse_classes};
 pub(crate) use hosts::name_of;
 pub(crate) use lasting::StreamCredential;
 pub(crate) use rates::Buckets;
@@ -107,6 +112,8 @@ pub struct AccessSettings {
     pub anonymous: Rights,
     /// Whether only programs of this machine have those rights, and only if they come without a proxy.
     pub anonymous_is_local: bool,
+    /// The classes that every client may read.
+    pub public_classes: ClassIds,
     /// Rate limits for each address.
     pub address_rates: Rates,
     /// Rate limits for each key, and for each subject of tokens.
@@ -141,6 +148,7 @@ impl Default for AccessSettings {
             oidc: None,
             anonymous: Rights::ALL,
             anonymous_is_local: false,
+            public_classes: ClassIds::new(),
             address_rates: Rates::default(),
             key_rates: Rates::default(),
             tracked: 65_536,
@@ -202,6 +210,15 @@ impl ClientIdentity {
             Self::Anonymous => anonymous_rights,
             Self::Key(entry) => entry.rights,
             Self::Token(bearer) => bearer.rights,
+        }
+    }
+
+    /// The classes that its credential may read.
+    fn classes(&self) -> Option<&ClassIds> {
+        match self {
+            Self::Anonymous => None,
+            Self::Key(entry) => Some(&entry.classes),
+            Self::Token(bearer) => Some(&bearer.classes),
         }
     }
 
@@ -386,12 +403,10 @@ impl Access {
         let identity = self.authenticate(credential.as_deref()).await?;
         request_log.set_client(&identity);
         self.charge_request_to_credential(&identity, |rate| rate).map_err(rate_limited)?;
-        let path = request.uri().path().trim_end_matches('/');
-        if !pages.is_some_and(|pages| pages.is_public(path)) {
-            self.authorize(request, &identity, required_right(request.method(), path))?;
-        }
+        let grant = self.authorize_route(request, &identity, pages)?;
+        request.extensions_mut().insert(grant);
 
-        if let Some(credential) = credential.filter(|_| is_stream(path)) {
+        if let Some(credential) = credential.filter(|_| is_stream(request.uri().path())) {
             request.extensions_mut().insert(StreamCredential::new(Arc::clone(self), credential));
         }
         if let Some(address) = address {
@@ -446,6 +461,39 @@ impl Access {
 
     fn find_key(&self, key: &str) -> Option<Arc<KeyEntry>> {
         self.keys.iter().find_map(|keys| keys.find(key))
+    }
+
+    /// Checks the right that a request needs. On a route that is open to them, classes stand in for the right to read.
+    /// A service without `pages`, such as the gateway, has no such route.
+    fn authorize_route(
+        &self,
+        request: &Request,
+        identity: &ClientIdentity,
+        pages: Option<&dyn Pages>,
+    ) -> Result<ReadGrant, ApiError> {
+        let path = request.uri().path().trim_end_matches('/');
+        let is_public = pages.is_some_and(|pages| pages.is_public(path));
+        let right = if is_public { Right::None } else { required_right(request.method(), path) };
+        let reading = self.authorize(request, identity, Right::Read);
+        if right != Right::Read {
+            self.authorize(request, identity, right)?;
+            return Ok(if reading.is_ok() { ReadGrant::Everything } else { ReadGrant::Nothing });
+        }
+        let Err(refusal) = reading else { return Ok(ReadGrant::Everything) };
+        let own_classes = identity.classes().into_iter().flatten();
+        let classes: ClassIds = own_classes.chain(&self.settings.public_classes).cloned().collect();
+        let Some(pages) = pages.filter(|_| !classes.is_empty()) else { return Err(refusal) };
+        if is_open_to_classes(request, pages) {
+            return Ok(ReadGrant::Classes(classes));
+        }
+        Err(match identity {
+            ClientIdentity::Anonymous => ApiError::Unauthorized(
+                "only some classes are public: this needs an API key or a token, as Authorization: Bearer …",
+            ),
+            ClientIdentity::Key(_) | ClientIdentity::Token(_) => ApiError::Forbidden(
+                "your key or token may read only some classes, and this needs the right to read everything",
+            ),
+        })
     }
 
     fn authorize(
@@ -527,6 +575,13 @@ impl AdmittedClient {
         }
         Ok(())
     }
+}
+
+fn is_open_to_classes(request: &Request, pages: &dyn Pages) -> bool {
+    let Some(route) = request.extensions().get::<MatchedPath>() else { return false };
+    let route = route.as_str().trim_end_matches('/');
+    [Method::GET, Method::HEAD].contains(request.method())
+        && (routes::is_open(route) || pages.is_open_to_classes(route))
 }
 
 /// Whether a request has come from this machine, and no proxy has reported a client.

@@ -1,7 +1,7 @@
 //! The section `[api]`: access control, limits and TLS of the API's ports.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
     ops::RangeInclusive,
     path::{Path, PathBuf},
@@ -16,7 +16,7 @@ use crate::{
     ServerLimits,
     access::{
         ALGORITHMS, AccessSettings, Hosts, KeySource, Network, OidcSettings, Origins, Rate, Rates,
-        Rights, TokenRules, is_origin, is_secure_url, name_of,
+        Rights, TokenRules, is_origin, is_secure_url, name_of, parse_classes,
     },
     server::TlsFiles,
 };
@@ -87,9 +87,12 @@ pub struct ApiSection {
     /// [default: from the request]
     advertised_streams_url: Option<String>,
     /// Rights of clients without a key or token: `"read"`, `"write"`. Outside loopback or behind a proxy, a node
-    /// needs this key, `api.keys` or `api.oidc`. [default: both for its own machine; none with `api.keys` or
-    /// `api.oidc`]
+    /// needs this key, `api.keys`, `api.oidc` or `api.public_classes`. [default: both for its own machine; none
+    /// with one of those three]
     anonymous: Option<Vec<String>>,
+    /// Ids of up to 64 classes whose assets everybody may read, with the holders, amounts and metadata of their
+    /// transactions. [default: `[]`]
+    public_classes: Option<Vec<String>>,
     /// Whether keys and tokens may come over plain HTTP outside loopback, as behind a proxy that ends TLS.
     /// Otherwise they need `api.tls` there. [default: `false`]
     plaintext: Option<bool>,
@@ -188,6 +191,9 @@ struct OidcSection {
     /// Any of these scopes grants the right to write. If the list is empty, no token has that right.
     /// [default: `[]`]
     write: Option<Vec<String>>,
+    /// For each scope, the ids of the classes that it may read, as in `{ "stones:read" = ["9f2c…"] }`. It needs
+    /// `read`. [default: none]
+    classes: Option<BTreeMap<String, Vec<String>>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -260,6 +266,7 @@ impl ApiSection {
             explorer_try,
             advertised_streams_url,
             anonymous,
+            public_classes,
             plaintext,
             hosts,
             trusted_proxies,
@@ -271,24 +278,25 @@ impl ApiSection {
             tls,
         } = self;
         let defaults = AccessSettings::default();
+        let public_classes =
+            parse_classes("api.public_classes", &public_classes.unwrap_or_default())?;
         let has_credentials = keys.is_some() || own_keys.is_some() || oidc.is_some();
-        let anonymous_is_local = anonymous.is_none() && !has_credentials;
-        let anonymous = match &anonymous {
-            // When keys or tokens are configured, anonymous clients have no rights by default.
-            None if has_credentials => Rights::NONE,
-            None => Rights::ALL,
-            Some(names) => {
-                Rights::from_names(names.iter().map(String::as_str)).map_err(|unknown| {
-                    format!("api.anonymous: {unknown:?} is unknown: use read or write")
-                })?
-            }
-        };
+        let is_closed = has_credentials || !public_classes.is_empty();
+        let anonymous_is_local = anonymous.is_none() && !is_closed;
+        let anonymous = anonymous_rights(anonymous.as_deref(), is_closed)?;
+        if anonymous.read && !public_classes.is_empty() {
+            return Err(
+                "api.public_classes: api.anonymous lets everybody read the whole ledger: remove \"read\" from it"
+                    .to_owned(),
+            );
+        }
         let access = AccessSettings {
             keys: keys.map(|keys| base.join(keys.file)),
             own_keys,
             oidc: oidc.map(|oidc| oidc.checked(base)).transpose()?,
             anonymous,
             anonymous_is_local,
+            public_classes,
             address_rates: rates.address.checked("address")?,
             key_rates: rates.key.checked("key")?,
             tracked: check_positive("rates.tracked", rates.tracked, defaults.tracked)?,
@@ -319,6 +327,16 @@ impl ApiSection {
         let limits = limits.checked()?;
         let plaintext = plaintext.unwrap_or(false);
         Ok(ApiConfig { limits, access, tls, admin_tls, plaintext, advertised_streams_url })
+    }
+}
+
+/// `is_closed` says whether other settings tell who may read. Anonymous clients then have no rights by default.
+fn anonymous_rights(names: Option<&[String]>, is_closed: bool) -> Result<Rights, String> {
+    match names {
+        None if is_closed => Ok(Rights::NONE),
+        None => Ok(Rights::ALL),
+        Some(names) => Rights::from_names(names.iter().map(String::as_str))
+            .map_err(|unknown| format!("api.anonymous: {unknown:?} is unknown: use read or write")),
     }
 }
 
@@ -425,6 +443,16 @@ impl OidcSection {
             Some(names) => parse_algorithms(names)?,
             None => ALGORITHMS.to_vec(),
         };
+        let read = self.read.unwrap_or_default();
+        let mut classes = BTreeMap::new();
+        for (scope, ids) in self.classes.unwrap_or_default() {
+            if read.is_empty() || read.contains(&scope) {
+                return Err(format!(
+                    "api.oidc.classes: {scope:?} may read everything: set api.oidc.read to other scopes"
+                ));
+            }
+            classes.insert(scope, parse_classes("api.oidc.classes", &ids)?);
+        }
         let rules = TokenRules {
             issuer: self.issuer,
             audience: self.audience,
@@ -432,8 +460,9 @@ impl OidcSection {
             algorithms,
             leeway_s,
             scopes_claim: self.scopes_claim.unwrap_or_else(|| "scope".to_owned()),
-            read: self.read.unwrap_or_default(),
+            read,
             write: self.write.unwrap_or_default(),
+            classes,
         };
         let refresh = check_seconds("oidc.refresh_s", self.refresh_s, Duration::from_secs(600))?;
         let authorities = self.ca_file.map(|file| base.join(file));

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 use crate::{
     Api, ApiState, HEIGHT, RECOVERY,
     access::{
-        is_write,
+        ReadGrant, is_write,
         log::{self, RequestLog},
         origins::answer_preflight,
     },
@@ -133,15 +133,18 @@ async fn check_and_run_handler(
     let route = request_log.context().route();
     let reads_ledger = !ROUTES_WITHOUT_HEIGHT.contains(&route)
         && !api.pages.is_public(request.uri().path().trim_end_matches('/'));
-    let (head, body) = request.into_parts();
+    let (mut head, body) = request.into_parts();
     let least_height =
         if reads_ledger { check_ledger_is_current(api, route, &head).await? } else { Height(0) };
+    let grant = head.extensions.remove().unwrap_or(ReadGrant::Nothing);
     let request = Request::from_parts(head, body);
 
     let request_timeout = access.settings().request_timeout;
-    let handling =
-        current::LEAST_HEIGHT.scope(least_height, certified::intercept(api, request, next));
-    match timeout(request_timeout, handling).await {
+    let handling = async move {
+        let readable = api.readable(grant).await?;
+        readable.scope(certified::intercept(api, request, next)).await
+    };
+    match timeout(request_timeout, current::LEAST_HEIGHT.scope(least_height, handling)).await {
         Ok(result) => result,
         Err(_) => Err(ApiError::RequestTimeout(request_timeout.as_secs())),
     }

@@ -7,6 +7,7 @@
 //! * `dispatch`: the steps that every request passes, before and after its handler.
 //! * `current`: decides whether this node's blocks are recent enough for a read.
 //! * [`access`]: authentication, authorization and rate limits.
+//! * `readable`: what a reader of single classes sees.
 //! * [`config`]: the section `[api]` of a configuration file.
 //! * [`guard`]: offers access control, limits and the access log to the routes of another service.
 //! * `files`: watches the files of API keys, of an issuer's keys and of TLS.
@@ -88,6 +89,7 @@ mod heights;
 pub mod pages;
 mod path;
 mod pruned;
+mod readable;
 pub mod reads;
 mod recovery;
 pub mod server;
@@ -243,6 +245,7 @@ pub struct Api {
     streams: Arc<Streams>,
     awaited: v1::AwaitedTransactions,
     certify_limit: v2::certify::CertifyLimit,
+    granted_versions: readable::GrantedVersions,
     // The crate `cairn-server` sets the next three services after it has opened the API.
     certifier: OnceLock<Arc<dyn certified::Certify>>,
     erasures: OnceLock<v2::erasures::ErasureServices>,
@@ -310,6 +313,7 @@ impl Api {
             streams,
             awaited: v1::AwaitedTransactions::default(),
             certify_limit: v2::certify::CertifyLimit::default(),
+            granted_versions: readable::GrantedVersions::default(),
             certifier: OnceLock::new(),
             erasures: OnceLock::new(),
             linker: OnceLock::new(),

@@ -12,6 +12,7 @@ use crate::{Api, access::AccessSettings};
 pub use crate::{
     error::ApiError,
     heights::{last_height_until, newest_searchable_height},
+    readable::Readable,
     v1::{origin, root},
     v2::{
         batch::post as submit_transactions,
@@ -33,6 +34,11 @@ pub trait Pages: Debug + Send + Sync {
     fn is_page(&self, path: &str) -> bool;
     /// Whether a path shows nothing of the ledger, and so needs no rights.
     fn is_public(&self, path: &str) -> bool;
+    /// Whether a reader of classes may `GET` the page with this pattern, such as `/explorer/assets/{id}`. The page must
+    /// then show only what [`Readable::current`] allows.
+    fn is_open_to_classes(&self, _route: &str) -> bool {
+        false
+    }
     /// The key or token of a person who has signed in, if this request may use it.
     fn credential(&self, request: &Request) -> Option<String>;
     /// The page about a failure.

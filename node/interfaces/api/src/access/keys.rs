@@ -15,7 +15,7 @@ use std::{
 use cairn_keys::api::{PREFIX, hash};
 use parking_lot::RwLock;
 
-use super::{Rates, rights::Rights};
+use super::{ClassIds, Rates, rights::Rights};
 use crate::files::{FileWatcher, set_rejected};
 
 mod file;
@@ -31,6 +31,8 @@ const NAME_BYTES_MAX: usize = 64;
 pub(super) struct KeyEntry {
     pub(super) name: String,
     pub(super) rights: Rights,
+    /// The classes that it may read, if it lacks the right to read everything.
+    pub(super) classes: ClassIds,
     /// The key's own rate limits, which replace the general ones.
     pub(super) rates: Rates,
 }

@@ -61,6 +61,7 @@ fn rules() -> TokenRules {
         scopes_claim: "scope".to_owned(),
         read: vec!["ledger:read".to_owned(), "ledger:admin".to_owned()],
         write: vec!["ledger:write".to_owned()],
+        classes: std::collections::BTreeMap::new(),
     }
 }
 

@@ -3,7 +3,7 @@
 //! Only asymmetric signatures are accepted: with a shared secret, every validator could issue
 //! tokens. Of the fields in a token's header that locate its key, only the key id is used.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use jsonwebtoken::{
     Algorithm, DecodingKey, Header, Validation, decode, decode_header,
@@ -12,7 +12,7 @@ use jsonwebtoken::{
 };
 use serde_json::{Map, Value};
 
-use super::{rights::Rights, signatures};
+use super::{ClassIds, rights::Rights, signatures};
 
 /// Maximum number of keys of an issuer.
 const KEYS_MAX: usize = 100;
@@ -49,6 +49,8 @@ pub struct TokenRules {
     pub read: Vec<String>,
     /// Scopes that allow submitting transactions; a token needs one of them. If empty, no token allows it.
     pub write: Vec<String>,
+    /// The classes that each of these scopes may read.
+    pub classes: BTreeMap<String, ClassIds>,
 }
 
 /// The client of a valid token.
@@ -56,6 +58,8 @@ pub struct TokenRules {
 pub(super) struct Bearer {
     pub(super) subject: String,
     pub(super) rights: Rights,
+    /// The classes that it may read, if it lacks the right to read everything.
+    pub(super) classes: ClassIds,
     /// The token's expiry with the leeway, in Unix seconds.
     pub(super) accepted_until_s: u64,
 }
@@ -181,6 +185,7 @@ pub(super) fn check_token(
     Ok(Bearer {
         subject: subject(&claims),
         rights: granted_rights(&claims, rules),
+        classes: granted_classes(&claims, rules),
         accepted_until_s: expiry_s.saturating_add(rules.leeway_s),
     })
 }
@@ -224,6 +229,11 @@ fn granted_rights(claims: &Map<String, Value>, rules: &TokenRules) -> Rights {
         read: rules.read.is_empty() || is_granted(&rules.read),
         write: is_granted(&rules.write),
     }
+}
+
+fn granted_classes(claims: &Map<String, Value>, rules: &TokenRules) -> ClassIds {
+    let scopes = claim_values(claims, &rules.scopes_claim);
+    scopes.into_iter().filter_map(|scope| rules.classes.get(scope)).flatten().cloned().collect()
 }
 
 /// The values of a claim: the words of a text, or the texts of a list.

@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::{KeyEntries, KeyEntry, is_key_name};
 use crate::{
-    access::{Rate, Rates, Rights},
+    access::{Rate, Rates, Rights, parse_classes},
     files::read_text,
 };
 
@@ -19,6 +19,7 @@ pub(super) const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 struct WrittenKey {
     sha256: String,
     rights: Option<Vec<String>>,
+    classes: Option<Vec<String>>,
     requests_per_s: Option<u32>,
     requests_burst: Option<u32>,
     transactions_per_s: Option<u32>,
@@ -54,14 +55,23 @@ pub(super) fn parse(text: &str) -> Result<KeyEntries, String> {
 impl WrittenKey {
     /// The error begins with the name of the invalid field.
     fn to_entry(&self, name: &str) -> Result<KeyEntry, String> {
-        let rights = match &self.rights {
+        let mut rights = match &self.rights {
+            None if self.classes.is_some() => Rights { read: true, write: false },
             None => Rights::ALL,
             Some(names) => Rights::from_names(names.iter().map(String::as_str))
                 .map_err(|unknown| format!("rights: {unknown:?} is unknown: use read or write"))?,
         };
+        let classes = parse_classes("classes", self.classes.as_deref().unwrap_or_default())?;
+        if self.classes.is_some() {
+            if !rights.read {
+                return Err("classes: they limit the right `read`, which `rights` lacks".to_owned());
+            }
+            rights.read = false;
+        }
         let requests = Rate::from_fields("requests", self.requests_per_s, self.requests_burst)?;
         let transactions =
             Rate::from_fields("transactions", self.transactions_per_s, self.transactions_burst)?;
-        Ok(KeyEntry { name: name.to_owned(), rights, rates: Rates { requests, transactions } })
+        let rates = Rates { requests, transactions };
+        Ok(KeyEntry { name: name.to_owned(), rights, classes, rates })
     }
 }

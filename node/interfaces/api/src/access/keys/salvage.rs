@@ -1,6 +1,6 @@
 //! Finds the entries that still count in an invalid key file.
 //!
-//! A key without the field `rights` has all rights, and a mistake can separate a key from that field. So these
+//! A key without the fields `rights` and `classes` has all rights, and a mistake can separate a key from them. So these
 //! rules make sure that no key gains a right through a mistake.
 
 use std::{
@@ -16,7 +16,7 @@ use super::{
     file::{FILE_BYTES_MAX, parse},
     is_name_character,
 };
-use crate::access::Rights;
+use crate::access::{ClassIds, Rights};
 
 /// The text of a file up to the limit of its size. Bytes that are not text are replaced.
 pub(super) fn read_lossy(path: &Path) -> io::Result<String> {
@@ -36,18 +36,17 @@ pub(super) fn read_lossy(path: &Path) -> io::Result<String> {
 /// Parses each entry of an invalid file alone. `last_valid` has the entries of the last valid file.
 pub(super) fn valid_entries(text: &str, last_valid: &KeyEntries) -> KeyEntries {
     let sections = split_by_name(text);
-    // A line `rights = …` outside of any table was probably meant for a key, and it is unknown for which.
-    let has_stray_rights = sections.contains_key("rights");
+    let has_stray_field = sections.iter().any(|(name, section)| is_stray_field(name, section));
     let mut entries = KeyEntries::new();
     let mut duplicates = HashSet::new();
     for section in sections.values() {
         let Ok(section_entries) = parse(section) else { continue };
-        // A new key gets all rights only from an inline table, from which no mistake can separate a field.
-        let may_grant_all_rights = has_inline_table(section) && !has_stray_rights;
+        // A new key may read everything only by an inline table, from which no mistake can separate a field.
+        let may_read_everything = has_inline_table(section) && !has_stray_field;
         for (hash, entry) in section_entries {
             let entry = match last_valid.get(&hash) {
                 Some(earlier) => Arc::new(limit_to_earlier(&entry, earlier)),
-                None if entry.rights != Rights::ALL || may_grant_all_rights => entry,
+                None if !entry.rights.read || may_read_everything => entry,
                 None => continue,
             };
             if entries.insert(hash, entry).is_some() {
@@ -76,6 +75,14 @@ fn split_by_name(text: &str) -> BTreeMap<&str, String> {
     sections
 }
 
+/// Whether a line outside of any table looks like `rights` or `classes`, perhaps misspelled. It was probably meant for a
+/// key, and it is unknown for which.
+fn is_stray_field(name: &str, section: &str) -> bool {
+    let value = section.lines().next().and_then(|line| line.split_once('='));
+    let is_list = value.is_some_and(|(_, value)| value.trim_start().starts_with('['));
+    matches!(name, "rights" | "classes") || (is_list && !name.is_empty())
+}
+
 fn has_inline_table(section: &str) -> bool {
     section.lines().any(|line| {
         let before_comment = line.split('#').next().unwrap_or_default();
@@ -83,11 +90,16 @@ fn has_inline_table(section: &str) -> bool {
     })
 }
 
-/// The entry with at most the rights, and with the rates, that its key had in the last valid file.
+/// The entry with at most the rights and classes, and with the rates, that its key had in the last valid file.
 fn limit_to_earlier(entry: &KeyEntry, earlier: &KeyEntry) -> KeyEntry {
     let rights = Rights {
         read: entry.rights.read && earlier.rights.read,
         write: entry.rights.write && earlier.rights.write,
     };
-    KeyEntry { name: entry.name.clone(), rights, rates: earlier.rates }
+    let classes: ClassIds = match (entry.rights.read, earlier.rights.read) {
+        (true, _) => earlier.classes.clone(),
+        (false, true) => entry.classes.clone(),
+        (false, false) => &entry.classes & &earlier.classes,
+    };
+    KeyEntry { name: entry.name.clone(), rights, classes, rates: earlier.rates }
 }

@@ -1,0 +1,215 @@
+//! What the client of a request may read: everything, or the assets of some classes.
+//!
+//! A route is closed to a reader of classes unless [`routes`] or [`Pages::is_open_to_classes`] opens it.
+//!
+//! [`Pages::is_open_to_classes`]: crate::pages::Pages::is_open_to_classes
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use cairn_api_types::AssetKind;
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, TransactionId},
+    registry::class_key,
+    terms::Subject,
+};
+use cairn_query::{Query, StoreError, carried::class_versions};
+use parking_lot::Mutex;
+
+use crate::{
+    Api,
+    access::{ClassId, ClassIds, ReadGrant},
+    error::ApiError,
+    reads::{catalog::parsed_at, stored::StoredTransaction},
+};
+
+pub(crate) mod routes;
+
+const LOG_TARGET: &str = "cairn_node::api::readable";
+
+/// The most versions of one class that a delivery can bring.
+const DELIVERED_VERSIONS_MAX: usize = 128;
+
+tokio::task_local! {
+    static CURRENT: Readable;
+}
+
+/// What a client may read. Clones are cheap, and the default is nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Readable {
+    /// The whole ledger.
+    Everything,
+    /// The classes with these names, and their assets. On one ledger, a name belongs to one class for ever.
+    Classes(Arc<BTreeSet<String>>),
+}
+
+impl Default for Readable {
+    fn default() -> Self {
+        Self::Classes(Arc::default())
+    }
+}
+
+impl Readable {
+    /// That of the request which this task answers. Any other task or thread gets nothing, so call it before
+    /// `spawn_blocking`, and move the result there.
+    pub fn current() -> Self {
+        CURRENT.try_with(Self::clone).unwrap_or_default()
+    }
+
+    /// Runs a handler, for which [`Self::current`] then returns this.
+    pub(crate) fn scope<F: Future>(self, handling: F) -> impl Future<Output = F::Output> {
+        CURRENT.scope(self, handling)
+    }
+
+    /// Whether nothing is hidden.
+    pub fn is_everything(&self) -> bool {
+        *self == Self::Everything
+    }
+
+    /// The names of the readable classes; `None` if everything is readable.
+    pub fn classes(&self) -> Option<&BTreeSet<String>> {
+        match self {
+            Self::Everything => None,
+            Self::Classes(names) => Some(names),
+        }
+    }
+
+    /// Whether the class with this name is readable, with its assets.
+    pub fn shows_class(&self, name: &str) -> bool {
+        self.classes().is_none_or(|names| names.contains(name))
+    }
+
+    /// Whether the asset or the transaction with this id is readable. It may block.
+    ///
+    /// A reader of classes sees their declarations, their assets and attestations, the committed transactions of these,
+    /// and the freezes and handovers of such an asset. Every other id gives `false`, whether it exists or not, so answer
+    /// as for a missing one. The other members of a group, and the parents and parts of an asset, need their own check.
+    pub fn shows(&self, query: &Query, id: &TransactionId) -> Result<bool, StoreError> {
+        if self.is_everything() {
+            return Ok(true);
+        }
+        // The registry has the class of each asset, as the rules have checked it, also after pruning.
+        if let Some(class) = query.class_reference(*id)? {
+            return Ok(self.shows_class(&class.name));
+        }
+        let Some(place) = query.committed_at(id, query.height())? else { return Ok(false) };
+        match class_of_transaction(query, place) {
+            Ok(class) => Ok(class.is_some_and(|name| self.shows_class(&name))),
+            // The error would tell that the transaction exists.
+            Err(StoreError::Pruned { .. }) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// The name of the class to which a committed transaction belongs that has not created an asset of one.
+fn class_of_transaction(query: &Query, place: Place) -> Result<Option<String>, StoreError> {
+    let stored = StoredTransaction::parse(&query.body_of(place)?, place)?;
+    let class_of = |asset| query.class_reference(asset).map(|class| class.map(|it| it.name));
+    if AssetKind::of(&stored.terms) == AssetKind::Class {
+        return Ok(class_versions(&parsed_at(query, place)?).pop().map(|class| class.name));
+    }
+    match (stored.terms.about, &stored.register.freeze) {
+        (Some(Subject::Asset(asset)), Some(freeze)) => {
+            Ok(class_of(asset)?.filter(|name| *name == freeze.class))
+        }
+        (Some(Subject::Asset(asset)), None) if stored.register.custody.is_some() => class_of(asset),
+        _ => class_of(stored.asset()),
+    }
+}
+
+/// A version of a class.
+#[derive(Clone, Debug)]
+struct Version {
+    name: String,
+    number: u32,
+}
+
+/// The versions that grants name; `None` for an id that names none, and has been reported.
+#[derive(Debug, Default)]
+pub(crate) struct GrantedVersions(Mutex<BTreeMap<ClassId, Option<Version>>>);
+
+impl GrantedVersions {
+    /// The name of a granted class; `None` if this ledger has no such class.
+    fn name(&self, query: &Query, class: &ClassId) -> Result<Option<String>, StoreError> {
+        let height = query.height();
+        let known = self.0.lock().get(class).cloned();
+        // A recovery can drop a declaration, after which somebody else can take its name.
+        if let Some(Some(Version { name, number })) = &known
+            && query.entry(class_key(name, *number), height)? == Some(class.id)
+        {
+            return Ok(Some(name.clone()));
+        }
+        let found = find_version(query, class, height)?;
+        if let Err(why) = found
+            && !matches!(known, Some(None))
+        {
+            tracing::warn!(target: LOG_TARGET, %class, why, "a granted class opens nothing");
+        }
+        self.0.lock().insert(class.clone(), found.clone().ok());
+        Ok(found.ok().map(|version| version.name))
+    }
+}
+
+/// The version that a grant names, or why it names none.
+fn find_version(
+    query: &Query,
+    class: &ClassId,
+    as_of: Height,
+) -> Result<Result<Version, &'static str>, StoreError> {
+    const NO_CLASS: &str = "no class of this ledger has this id: `cairn class show NAME` prints it";
+    let Some(place) = query.committed_at(&class.id, as_of)? else { return Ok(Err(NO_CLASS)) };
+    let name = match &class.name {
+        Some(name) => name.clone(),
+        None => {
+            let versions = match parsed_at(query, place) {
+                Err(StoreError::Pruned { .. }) => return Ok(Err("it is pruned: write NAME:ID")),
+                parsed => class_versions(&parsed?),
+            };
+            let Some(first) = versions.first() else { return Ok(Err(NO_CLASS)) };
+            if versions.iter().any(|version| version.name != first.name) {
+                return Ok(Err("several classes have this id on this shard: write NAME:ID"));
+            }
+            first.name.clone()
+        }
+    };
+    let newest = query.class_version_at(&name, place.height)?;
+    for number in (1..=newest).rev().take(DELIVERED_VERSIONS_MAX) {
+        if query.entry(class_key(&name, number), as_of)? == Some(class.id) {
+            return Ok(Ok(Version { name, number }));
+        }
+    }
+    Ok(Err(NO_CLASS))
+}
+
+impl Api {
+    /// What a request may read by its grant.
+    pub(crate) async fn readable(self: &Arc<Self>, grant: ReadGrant) -> Result<Readable, ApiError> {
+        match grant {
+            ReadGrant::Everything => Ok(Readable::Everything),
+            ReadGrant::Classes(classes) => self.readable_classes(classes).await,
+            ReadGrant::Nothing => Ok(Readable::default()),
+        }
+    }
+
+    async fn readable_classes(self: &Arc<Self>, classes: ClassIds) -> Result<Readable, ApiError> {
+        let api = Arc::clone(self);
+        self.read_blocking(move |query| {
+            let mut names = BTreeSet::new();
+            for class in &classes {
+                names.extend(api.granted_versions.name(query, class)?);
+            }
+            if names.is_empty() {
+                return Err(ApiError::Unauthorized(
+                    "you may read only some classes, and this ledger has none with their ids: the log of the node \
+                     names them; anything else needs a key or a token that may read everything",
+                ));
+            }
+            Ok(Readable::Classes(Arc::new(names)))
+        })
+        .await
+    }
+}
