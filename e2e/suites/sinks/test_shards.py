@@ -251,7 +251,7 @@ def test_a_part_of_a_voucher_is_unchecked(story: Story, postgres: Postgres) -> N
         assert database.value(f"SELECT status FROM {schema}.statuses WHERE id = %s", part) == "unchecked"
 
 
-def test_no_move_keeps_a_part_of_a_withdrawn_lot_in_force(story: Story, postgres: Postgres) -> None:
+def test_a_move_neither_taints_nor_clears_the_part_of_a_lot(story: Story, postgres: Postgres) -> None:
     alice, bob, database = story.alice, story.bob, postgres.database()
     story.run(0, "alice", f"class create grain --authority {alice} --authority-may withdraw")
     eventually(lambda: len(story.get(1, "classes")["items"]) == 3)
@@ -267,22 +267,40 @@ def test_no_move_keeps_a_part_of_a_withdrawn_lot_in_force(story: Story, postgres
         in_sql = database.value("SELECT status FROM s0.statuses WHERE id = %s", asset)
         assert (story.get(0, f"assets/{asset}")["status"], in_sql) == (status, status)
 
+    def withdraw(lot: str, owner: str) -> None:
+        act = f"authority withdraw --asset {lot} --owner {owner} --amount all --reason ergot"
+        cairn(*act.split(), "--shards", story.directory / "shards.json", "--key", story.directory / "alice")
+
+    def bring_home(lot: str, amount: int, signer: str, to: str) -> None:
+        home = story.get(0, "links")["chain"]
+        voucher = hashlib.sha256(b"cairn/voucher/1" + bytes.fromhex(home + lot)).hexdigest()
+        story.run(1, signer, f"asset move {voucher} {amount} --to-ledger shard-0 --to {to}")
+
     wheat, flour = lot_with_part("wheat")
     story.run(0, "alice", f"asset transfer --asset {wheat} --to {bob}:1")
-    act = f"authority withdraw --asset {wheat} --owner {alice} --amount all --reason ergot"
-    cairn(*act.split(), "--shards", story.directory / "shards.json", "--key", story.directory / "alice")
+    withdraw(wheat, alice)
     assert_status(flour, "in_force")
     story.run(0, "bob", f"asset move {wheat} 1 --to-ledger shard-1 --to {bob}")
+    assert_status(wheat, "unchecked")
+    assert_status(flour, "unchecked")
+    bring_home(wheat, 1, "bob", bob)
+    assert_status(flour, "in_force")
+    withdraw(wheat, bob)
     assert_status(wheat, "withdrawn")
     assert_status(flour, "tainted")
+
+    oats, flakes = lot_with_part("oats")
+    story.run(0, "alice", f"asset move {oats} 1 --to-ledger shard-1 --to {bob}")
+    withdraw(oats, alice)
+    assert_status(flakes, "tainted")
+    bring_home(oats, 1, "bob", bob)
+    assert_status(flakes, "in_force")
 
     rye, meal = lot_with_part("rye")
     story.run(0, "alice", f"asset move {rye} 8 --to-ledger shard-1 --to {alice}")
     assert_status(meal, "unchecked")
     assert_status(rye, "unchecked")
-    home = story.get(0, "links")["chain"]
-    voucher = hashlib.sha256(b"cairn/voucher/1" + bytes.fromhex(home + rye)).hexdigest()
-    story.run(1, "alice", f"asset move {voucher} 8 --to-ledger shard-0 --to {alice}")
+    bring_home(rye, 8, "alice", alice)
     assert_status(meal, "in_force")
     assert_status(rye, "in_force")
 

@@ -35,8 +35,8 @@ pub struct Retirement {
 /// How an asset has been without shares on this ledger. No further issue undoes that.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Ending {
-    /// Its last withdrawal, if it has been without shares since its first one. It does not matter who has retired or
-    /// moved the last share.
+    /// Its last withdrawal, if its last share here was retired since its first one, by whomever. Shares that move away
+    /// still circulate, and so did those that come from another ledger afterwards.
     pub withdrawal: Option<TransactionId>,
     /// Whether all its shares have been on other ledgers or retired, and some have not returned. An authority may have
     /// withdrawn them there.
@@ -52,10 +52,26 @@ pub(crate) struct Retirements {
     away: i128,
     all: Vec<Retirement>,
     has_withdrawal: bool,
-    /// The first block that has left no shares after a withdrawal.
-    ended: Option<Height>,
-    /// The blocks in which [`Ending::is_elsewhere`] has changed.
-    turns: Vec<Height>,
+    /// `away` when the last share here was retired after a withdrawal, unless it has been less since.
+    away_at_end: Option<i128>,
+    has_ended: Turns,
+    is_elsewhere: Turns,
+}
+
+/// The blocks in which a fact has changed that was false at first.
+#[derive(Clone, Debug, Default)]
+struct Turns(Vec<Height>);
+
+impl Turns {
+    fn set(&mut self, height: Height, holds: bool) {
+        if holds != self.holds_at(height) {
+            self.0.push(height);
+        }
+    }
+
+    fn holds_at(&self, as_of: Height) -> bool {
+        self.0.partition_point(|height| *height <= as_of) % 2 == 1
+    }
 }
 
 impl Retirements {
@@ -69,12 +85,12 @@ impl Retirements {
             self.has_withdrawal |= is_withdrawal;
         }
         let leaves_none = self.shares == self.away;
-        self.ended = self.ended.or((leaves_none && self.has_withdrawal).then_some(place.height));
-        let was_elsewhere = self.turns.len() % 2 == 1;
-        let is_elsewhere = self.away > 0 && (was_elsewhere || leaves_none);
-        if is_elsewhere != was_elsewhere {
-            self.turns.push(place.height);
-        }
+        let ends = outline.retires && leaves_none && self.has_withdrawal;
+        let earlier_end = self.away_at_end.filter(|away| self.away >= *away);
+        self.away_at_end = earlier_end.or(ends.then_some(self.away));
+        self.has_ended.set(place.height, self.away_at_end.is_some());
+        let was_elsewhere = self.is_elsewhere.holds_at(place.height);
+        self.is_elsewhere.set(place.height, self.away > 0 && (was_elsewhere || leaves_none));
     }
 
     fn up_to(&self, as_of: Height) -> &[Retirement] {
@@ -95,9 +111,9 @@ impl Query {
     /// The ending of such an asset.
     pub fn ending(&self, asset: TransactionId, as_of: Height) -> Result<Ending, StoreError> {
         let known = self.read_retirements(asset, as_of)?;
-        let has_ended = known.ended.is_some_and(|height| height <= as_of);
+        let has_ended = known.has_ended.holds_at(as_of);
         let withdrawal = known.up_to(as_of).iter().rfind(|it| has_ended && it.is_withdrawal);
-        let is_elsewhere = known.turns.partition_point(|height| *height <= as_of) % 2 == 1;
+        let is_elsewhere = known.is_elsewhere.holds_at(as_of);
         Ok(Ending { withdrawal: withdrawal.map(|it| it.id), is_elsewhere })
     }
 

@@ -2,10 +2,10 @@
 
 -- The outputs of an arrival or a refund are not issued.
 CREATE FUNCTION lot_steps(asset text)
-RETURNS TABLE (id text, number bigint, is_withdrawal boolean, leaves_none boolean, has_away boolean)
+RETURNS TABLE (id text, number bigint, is_withdrawal boolean, retires boolean, leaves_none boolean, away numeric)
 LANGUAGE sql STABLE STRICT PARALLEL SAFE SET search_path = @schema@, pg_temp SET jit = off AS $$
     SELECT t.id, row_number() OVER so_far, t.metadata #>> '{$cairn,authority,act}' = 'withdraw',
-           sum(o.issued_less_retired - o.moved_out) OVER so_far = 0, sum(o.moved_out) OVER so_far > 0
+           o.issued_less_retired < 0, sum(o.issued_less_retired - o.moved_out) OVER so_far = 0, sum(o.moved_out) OVER so_far
     FROM transactions t, LATERAL (
         SELECT sum(CASE WHEN retired THEN -amount
                         WHEN t.operation = 'CREATE' AND NOT coalesce(t.metadata->'$cairn' ?| '{arrival,refund}', false)
@@ -21,10 +21,10 @@ COMMENT ON FUNCTION lot_steps IS 'Internal: after each transaction of an asset, 
 CREATE FUNCTION final_withdrawal(asset text) RETURNS text LANGUAGE sql STABLE STRICT PARALLEL SAFE
 SET search_path = @schema@, pg_temp SET jit = off AS $$
     WITH steps AS (
-        SELECT * FROM lot_steps(asset)
+        SELECT *, retires AND leaves_none AND away = min(away) OVER (ORDER BY number DESC) AS ends FROM lot_steps(asset)
         WHERE EXISTS (SELECT FROM transactions WHERE asset_id = asset AND metadata->'$cairn' ? 'authority'))
     SELECT id FROM steps
-    WHERE is_withdrawal AND (SELECT min(number) FILTER (WHERE is_withdrawal) <= max(number) FILTER (WHERE leaves_none) FROM steps)
+    WHERE is_withdrawal AND (SELECT min(number) FILTER (WHERE is_withdrawal) <= max(number) FILTER (WHERE ends) FROM steps)
     ORDER BY number DESC LIMIT 1
 $$;
 COMMENT ON FUNCTION final_withdrawal IS 'Internal: the last withdrawal of an asset that has been without shares since its first one.';
@@ -69,7 +69,7 @@ BEGIN
                 WHEN lineage_of.with_moves IS NOT NULL AND EXISTS (
                     SELECT FROM assets a JOIN class_rules c ON (c.name, c.version) = (a.class, a.class_version)
                     WHERE a.id = ANY (lineage_of.with_moves) AND 'withdraw' = ANY (c.powers)
-                      AND (SELECT max(number) FILTER (WHERE leaves_none) > max(number) FILTER (WHERE NOT has_away) FROM lot_steps(a.id))
+                      AND (SELECT max(number) FILTER (WHERE leaves_none) > max(number) FILTER (WHERE away <= 0) FROM lot_steps(a.id))
                 ) THEN 'unchecked'
                 ELSE 'in_force' END;
 END $$;
