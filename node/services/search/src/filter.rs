@@ -47,8 +47,6 @@ mod tests;
 mod times;
 mod unseen;
 
-use cairn_ledger::class::Class;
-
 pub(crate) use self::{
     comparison::{Comparison, Inequality, Limit, Scalar, decimal_as_double, number_as_double},
     path::{Root, RowContent, StringType, parts_of},
@@ -141,6 +139,15 @@ impl Filter {
         Some(Self { condition: Condition::HasNumber { root, equals, nearest } })
     }
 
+    /// Compares the strings of these fields as numbers, although no class declares that.
+    #[doc(hidden)]
+    pub fn compare_as_decimals(&mut self, fields: &[Path]) {
+        self.condition.apply_types(&|path| {
+            let is_same = |field: &Path| field.root == path.root && field.parts() == path.parts();
+            if fields.iter().any(is_same) { StringType::Decimal } else { StringType::Text }
+        });
+    }
+
     /// Whether it has a path into metadata. A filter from [`Self::number_in`] has no path.
     pub fn reads_metadata(&self) -> bool {
         self.paths().iter().any(|path| path.root == Root::Metadata)
@@ -160,17 +167,17 @@ impl Filter {
 }
 
 impl Condition {
-    /// Makes the comparisons of strings compare exact numbers or times, where the class declares those.
-    pub(super) fn apply_types(&mut self, class: Option<&Class>) {
+    /// Makes the comparisons of strings compare exact numbers or times, at the paths that have those types.
+    pub(super) fn apply_types(&mut self, type_of: &dyn Fn(&Path) -> StringType) {
         match self {
             Self::Any(conditions) | Self::All(conditions) => {
                 for condition in conditions {
-                    condition.apply_types(class);
+                    condition.apply_types(type_of);
                 }
             }
-            Self::Not(condition) => condition.apply_types(class),
+            Self::Not(condition) => condition.apply_types(type_of),
             Self::Exists(_) | Self::HasDecimal(_) | Self::HasNumber { .. } => {}
-            Self::Compare(path, comparison) => match path.type_in(class) {
+            Self::Compare(path, comparison) => match type_of(path) {
                 StringType::Decimal => {
                     if let Some(decimal) = comparison.to_decimal() {
                         path.strings = StringType::Decimal;

@@ -48,6 +48,7 @@ use index::{Index, Options};
 pub use label::{IdPrefix, Label};
 use newest::NewestBlocks;
 pub use selection::{Explanation, Page, PageToken, Row, Rows, Selection, SortBy};
+pub use text::Words;
 
 /// What a text search covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -240,12 +241,13 @@ impl Search {
     /// The order is exact if at most 1,000 transactions contain one of the words (10,000 if the
     /// search has phrases). Of more transactions, only those that the index ranks highest are
     /// scored.
-    pub fn text(
+    pub fn text<'t>(
         &self,
         collection: Collection,
-        words: &str,
+        words: impl Into<Words<'t>>,
         most: usize,
     ) -> Result<At<Matches>, StoreError> {
+        let words = words.into();
         if let Some(index) = self.index()? {
             return index.search_text(collection, words, most);
         }

@@ -16,7 +16,7 @@ use cairn_ledger::{
 use cairn_store::{StoreError, StoreReader};
 
 use crate::{
-    Collection, Explanation, Page, Row, Rows, SearchError, Selection,
+    Collection, Explanation, Page, Row, Rows, SearchError, Selection, Words,
     filter::RowContent,
     order::{Position, PositionedRow},
     ranking::Ranking,
@@ -29,7 +29,7 @@ pub(super) fn search_text(
     store: &dyn StoreReader,
     to: Height,
     collection: Collection,
-    words: &str,
+    words: Words<'_>,
     most: usize,
 ) -> Result<Vec<Place>, StoreError> {
     let query = TextQuery::parse(words);

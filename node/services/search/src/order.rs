@@ -15,7 +15,7 @@ use cairn_store::OutputPlace;
 
 use crate::{
     PageToken, Row, SearchError, SortBy,
-    filter::{Path, RowContent, number_as_double},
+    filter::{Path, RowContent, StringType, number_as_double},
 };
 
 /// Only this many bytes of a string are used for sorting.
@@ -33,17 +33,21 @@ pub(super) enum SortKey {
 }
 
 impl SortKey {
-    /// The key of the first value at the path.
+    /// The key of the first value at the path. A filter compares times as such in any field, so among undeclared strings
+    /// it is that of the first time.
     fn at_path(path: &Path, content: &RowContent<'_>) -> Self {
         let values = path.values(content);
         let Some(first) = values.first() else { return Self::None };
         let Value::String(text) = first else {
             return number_as_double(first).map_or(Self::None, Self::Number);
         };
-        if let Some(number) = path.strings.as_double(text) {
-            return Self::Number(number);
-        }
-        Self::Text(sort_prefix(text).to_owned())
+        let number = match path.strings {
+            StringType::Text => {
+                values.iter().find_map(|value| StringType::Time.as_double(value.as_str()?))
+            }
+            declared => declared.as_double(text),
+        };
+        number.map_or_else(|| Self::Text(sort_prefix(text).to_owned()), Self::Number)
     }
 
     fn compare(&self, other: &Self, descending: bool) -> Ordering {

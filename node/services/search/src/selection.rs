@@ -41,7 +41,7 @@ pub enum SortBy {
     /// The order of the chain.
     #[default]
     Chain,
-    /// By a field: numbers first, then strings by their first 256 bytes. In both directions, rows
+    /// By a field: numbers and times first, then other strings by their first 256 bytes. In both directions, rows
     /// without a number or a string there come last. Of several values at one path, the first
     /// counts.
     Field(Path),
@@ -100,7 +100,7 @@ impl Selection {
     /// `format` `decimal` or `date-time` for that field. A range up to a time with a zone needs no class.
     pub fn apply_types(&mut self, class: Option<&Class>) {
         if let Some(filter) = &mut self.filter {
-            filter.condition.apply_types(class);
+            filter.condition.apply_types(&|path| path.type_in(class));
         }
         if let SortBy::Field(path) = &mut self.sort {
             path.strings = path.type_in(class);

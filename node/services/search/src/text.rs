@@ -22,11 +22,34 @@ const WORDS_MAX: usize = 256;
 /// stem is `coffe`, does not.
 const WHOLE_STRING_FACTOR: f64 = 1.1;
 
+/// A search text.
+#[derive(Clone, Copy, Debug)]
+pub struct Words<'t> {
+    pub(super) text: &'t str,
+    finds_codes: bool,
+}
+
+impl<'t> Words<'t> {
+    /// A text in which a *code*, which is a word with a digit or a hyphen such as `P-1001-A`, names one thing. If it has a
+    /// code, a document needs all its words, and each code in one piece.
+    pub fn with_codes(text: &'t str) -> Self {
+        Self { text, finds_codes: true }
+    }
+}
+
+impl<'t, T: AsRef<str> + ?Sized> From<&'t T> for Words<'t> {
+    fn from(text: &'t T) -> Self {
+        Self { text: text.as_ref(), finds_codes: false }
+    }
+}
+
 /// A parsed search text.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct TextQuery {
     /// At least one of these words must occur.
     pub(super) words: BTreeSet<String>,
+    /// Each of these must occur, and not within a longer word. If there are any, all `words` must occur too.
+    codes: Vec<String>,
     /// Each of these must occur within one string.
     phrases: Vec<String>,
     /// None of these words may occur.
@@ -58,10 +81,12 @@ enum TokenKind<'t> {
 
 impl TextQuery {
     /// Parses a search text. No text is invalid; some match nothing.
-    pub(super) fn parse(text: &str) -> Self {
+    pub(super) fn parse<'t>(text: impl Into<Words<'t>>) -> Self {
+        let Words { text, finds_codes } = text.into();
         // Phones and word processors replace the quotes of a phrase.
         let text = &text.replace(['“', '”', '„', '«', '»'], "\"");
-        let mut query = Self::default();
+        let codes = if finds_codes { codes_in(text) } else { Vec::new() };
+        let mut query = Self { codes, ..Self::default() };
         let mut phrase_start: Option<usize> = None;
         // A minus after a space applies until the next space: `-a-b` excludes both words, and `a-b` neither.
         let mut is_excluded = false;
@@ -94,9 +119,13 @@ impl TextQuery {
         query
     }
 
-    /// Whether it requires or excludes a phrase.
+    /// Whether it requires a code, or requires or excludes a phrase.
     pub(super) fn has_phrases(&self) -> bool {
-        !self.phrases.is_empty() || !self.excluded_phrases.is_empty()
+        !self.codes.is_empty() || !self.phrases.is_empty() || !self.excluded_phrases.is_empty()
+    }
+
+    pub(super) fn needs_all_words(&self) -> bool {
+        !self.codes.is_empty()
     }
 
     /// The score of a document; `None` if it does not match. The id is searched as well.
@@ -109,18 +138,22 @@ impl TextQuery {
                 return None;
             }
         }
-        if word_scores.is_empty() || (self.has_phrases() && !self.matches_phrases(&strings)) {
+        let needed = if self.needs_all_words() { self.words.len().max(1) } else { 1 };
+        if word_scores.len() < needed || (self.has_phrases() && !self.matches_phrases(&strings)) {
             return None;
         }
         Some(word_scores.values().sum())
     }
 
-    /// Whether the strings have all required phrases, and no excluded one.
+    /// Whether the strings have all codes and required phrases, and no excluded phrase.
     fn matches_phrases(&self, strings: &[LocalizedText<'_>]) -> bool {
         let folded: Vec<_> =
             strings.iter().map(|string| fold(string.text, string.language)).collect();
         let occurs = |phrase: &String| folded.iter().any(|text| text.contains(phrase.as_str()));
-        self.phrases.iter().all(occurs) && !self.excluded_phrases.iter().any(occurs)
+        let has_code = |code: &String| folded.iter().any(|text| has_whole(text, code));
+        self.codes.iter().all(has_code)
+            && self.phrases.iter().all(occurs)
+            && !self.excluded_phrases.iter().any(occurs)
     }
 
     /// Adds the scores of one string, by MongoDB's formula. Returns false if it contains an excluded word.
@@ -159,6 +192,28 @@ impl TextQuery {
         }
         true
     }
+}
+
+/// The codes of a search text, outside its phrases and exclusions. Beside a code, a single letter is one too, because it
+/// may be a stop word.
+fn codes_in(text: &str) -> Vec<String> {
+    let pieces = text.split('"').step_by(2).flat_map(str::split_whitespace);
+    let pieces = pieces.filter(|piece| !piece.starts_with('-')).take(WORDS_MAX);
+    let pieces = pieces.map(|piece| piece.trim_matches(|c: char| !c.is_alphanumeric()));
+    let is_code = |piece: &str| piece.contains(|c: char| c.is_ascii_digit() || c == '-');
+    if !pieces.clone().any(is_code) {
+        return Vec::new();
+    }
+    let codes = pieces.filter(|piece| is_code(piece) || piece.len() == 1);
+    codes.map(|code| fold(code, Language::English)).collect()
+}
+
+/// Whether a text has a code that no letter or digit continues.
+fn has_whole(text: &str, code: &str) -> bool {
+    let continues = |c: char| c.is_ascii_alphanumeric();
+    text.match_indices(code).any(|(at, _)| {
+        !text[..at].ends_with(continues) && !text[at + code.len()..].starts_with(continues)
+    })
 }
 
 /// All searchable strings of a value.
@@ -313,6 +368,22 @@ mod tests {
         ];
         for (document, text, matches, why) in table {
             assert_eq!(score(document, text).is_some(), matches, "{text}: {why}");
+        }
+    }
+
+    #[test]
+    fn a_code_is_found_only_in_one_piece() {
+        let stone = r#"{"serial":"P-1001-AB","note":"Polished stones of 2026","plate":"KX19 ABC"}"#;
+        let value = json::parse(stone.as_bytes(), Strictness::Strict).unwrap();
+        #[rustfmt::skip]
+        let table = [
+            ("p-1001-ab", true), ("P-1001", true), ("(P-1001-AB)", true), ("kx19 abc", true), ("stone 2026", true),
+            ("stone rough", true), ("P-1001-AB -P2", true), (ID, true),
+            ("P-9999-Z", false), ("P-1001-A", false), ("P-2026", false), ("P 1001 A", false), ("KX19 ZZZ", false),
+        ];
+        for (text, matches) in table {
+            let score = TextQuery::parse(Words::with_codes(text)).score(&value, ID);
+            assert_eq!(score.is_some(), matches, "{text}");
         }
     }
 

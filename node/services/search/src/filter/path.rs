@@ -85,6 +85,13 @@ impl Path {
         Some(Self::in_data(rest.to_vec()))
     }
 
+    /// The same field, whose strings are sorted as numbers although no class declares that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_decimals(self) -> Self {
+        Self { strings: StringType::Decimal, ..self }
+    }
+
     /// Whether a query with this class compares the field as a time.
     #[doc(hidden)]
     pub fn is_time_in(&self, class: &Class) -> bool {

@@ -1,6 +1,9 @@
 //! Tests the semantics of filters, and invalid ones.
 
-use cairn_ledger::json::{self, Strictness};
+use cairn_ledger::{
+    class::Class,
+    json::{self, Strictness},
+};
 use proptest::prelude::*;
 
 use super::*;

@@ -48,10 +48,15 @@ impl Index {
             let SelectionQuery { mut clauses, range_checks } =
                 self.build_selection_query(snapshot, selection)?;
             let mut sort_column = None;
+            let mut time_column = None;
             if let SortBy::Field(path) = &selection.sort {
                 // If the path has no column, every document with a sort key is irregular. Only the documents without a
                 // key remain then.
                 sort_column = snapshot.columns.column_name(path);
+                if path.strings == StringType::Text {
+                    let times = Path { strings: StringType::Time, ..path.clone() };
+                    time_column = snapshot.columns.column_name(&times);
+                }
                 if let Some(irregular) = self.query_builder(snapshot).irregular_query(path)? {
                     clauses.push((Occur::MustNot, irregular));
                 }
@@ -59,6 +64,7 @@ impl Index {
             let collector = FirstCollector {
                 range_checks,
                 sort_column,
+                time_column,
                 sorts_by_field: selection.sort != SortBy::Chain,
                 descending: selection.descending,
                 from: from.cloned(),
@@ -175,6 +181,7 @@ impl Index {
         let collector = FirstCollector {
             range_checks,
             sort_column: None,
+            time_column: None,
             sorts_by_field: false,
             descending: false,
             from: None,

@@ -37,6 +37,8 @@ pub(super) struct FirstCollector {
     pub(super) range_checks: Vec<RangeCheck>,
     /// The column of the sort key; `None` if all keys are equal.
     pub(super) sort_column: Option<&'static str>,
+    /// The column with the times among those strings, which are sorted as numbers.
+    pub(super) time_column: Option<&'static str>,
     /// Whether `descending` applies to the sort key. Otherwise it applies to the order of the chain.
     pub(super) sorts_by_field: bool,
     pub(super) descending: bool,
@@ -80,6 +82,7 @@ pub(super) struct SegmentFirstCollector {
     /// The numbers and the strings in the column of the sort key.
     numbers: Option<Column<f64>>,
     texts: Option<StrColumn>,
+    times: Option<Column<f64>>,
     from: Option<Rank>,
     /// The first documents so far, with the last of them on top.
     heap: BinaryHeap<Rank>,
@@ -101,6 +104,7 @@ struct Batch {
     documents: Vec<DocId>,
     places: Vec<Option<u64>>,
     numbers: Vec<Option<f64>>,
+    times: Vec<Option<f64>>,
     /// The indexes of strings in the sorted dictionary of the segment.
     ordinals: Vec<Option<u64>>,
 }
@@ -168,6 +172,10 @@ impl Collector for FirstCollector {
             numbers = fast_fields.column_opt::<f64>(&column)?;
             texts = fast_fields.str(&column)?;
         }
+        let times = match self.time_column {
+            Some(column) => fast_fields.column_opt::<f64>(&column_path(column))?,
+            None => None,
+        };
         let places = place_column(reader)?;
         let has_other_places = !self.places.contains(&places.min_value())
             || !self.places.contains(&places.max_value());
@@ -187,6 +195,7 @@ impl Collector for FirstCollector {
             has_other_places,
             numbers,
             texts,
+            times,
             from,
             heap: BinaryHeap::new(),
             matched: 0,
@@ -277,10 +286,14 @@ impl SegmentFirstCollector {
     /// first; in a large ledger, most are not.
     fn add_batch(&mut self, batch: &mut Batch) {
         batch.numbers.clear();
+        batch.times.clear();
         batch.ordinals.clear();
         batch.places.clear();
         if let Some(numbers) = &self.numbers {
             read_column(numbers, &batch.documents, &mut batch.numbers);
+        }
+        if let Some(times) = &self.times {
+            read_column(times, &batch.documents, &mut batch.times);
         }
         if let Some(texts) = &self.texts {
             read_column(texts.ords(), &batch.documents, &mut batch.ordinals);
@@ -292,7 +305,8 @@ impl SegmentFirstCollector {
             read_column(&self.places, &batch.documents, &mut batch.places);
         }
         for (index, document) in batch.documents.iter().enumerate() {
-            let number = batch.numbers.get(index).copied().flatten();
+            let time = batch.times.get(index).copied().flatten();
+            let number = batch.numbers.get(index).copied().flatten().or(time);
             let ordinal = batch.ordinals.get(index).copied().flatten();
             let place = if needs_all_places {
                 batch.places[index]
@@ -323,7 +337,7 @@ impl SegmentFirstCollector {
     }
 
     fn rank_document(&self, number: Option<f64>, ordinal: Option<u64>, place: u64) -> Rank {
-        // No document here has both a number and a string: it would be irregular, and `find_first` leaves those out.
+        // Only a time is both a number and a string here. Other documents with both are irregular, and are left out.
         let settings = &self.settings;
         let place = settings.direct_place(place);
         if let Some(number) = number {

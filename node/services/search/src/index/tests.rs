@@ -195,6 +195,7 @@ fn scalar() -> impl Strategy<Value = String> {
         4 => (-3..12_i64).prop_map(|number| number.to_string()),
         1 => Just("1.5".to_owned()),
         1 => Just("1e2".to_owned()),
+        2 => r#""2027-01-0[45](T1[0-3]:00:00(Z|[+-]02:00))?""#,
         2 => "-?3401234500000000(17|24|31|99)",
         1 => Just("null".to_owned()),
         1 => any::<bool>().prop_map(|value| value.to_string()),

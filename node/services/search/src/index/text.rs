@@ -19,7 +19,7 @@ use super::{
     places::{pack_place, packed_places, unpack_place},
     terms::{self, has_exact_term, search_terms},
 };
-use crate::{Collection, Matches, ranking::Ranking, records, text::TextQuery};
+use crate::{Collection, Matches, Words, ranking::Ranking, records, text::TextQuery};
 
 /// Maximum number of transactions that are read and scored, unless the caller asks for more results. If more match,
 /// those that the index ranks highest are read.
@@ -37,15 +37,15 @@ impl Index {
     pub(crate) fn search_text(
         &self,
         collection: Collection,
-        text: &str,
+        words: Words<'_>,
         most: usize,
     ) -> Result<At<Matches>, StoreError> {
-        let query = TextQuery::parse(text);
+        let query = TextQuery::parse(words);
         let snapshot = self.snapshot()?;
         let height = snapshot.height;
         let Matches { mut places, is_complete } =
             self.run_search(|| self.find_by_words(&snapshot, collection, &query, most))?;
-        places.extend(self.find_by_ids(text, height)?);
+        places.extend(self.find_by_ids(words.text, height)?);
         // `Ranking` takes each transaction once, and in the order of the chain.
         places.sort_unstable_by_key(|place| pack_place(*place));
         places.dedup();
@@ -106,7 +106,7 @@ impl Index {
     ) -> tantivy::Result<Box<dyn Query>> {
         let fields = &self.state.fields;
         let field = fields.words(collection);
-        let mut query = any_word_query(field, text_query);
+        let mut query = wanted_words_query(field, text_query);
         let mut clauses = Clauses::new();
         // A document can have the terms of a word without having the word, and must not be excluded then. That concerns
         // long words, and runs of a script without blanks, such as Chinese (see `has_exact_term`). Such words are
@@ -118,7 +118,7 @@ impl Index {
         if collection == Collection::Assets && builder.count(terms::LATER_REVISION)? > 0 {
             // The data of a later revision is in its metadata. Without such revisions the query stays a plain union,
             // which is faster (see below).
-            let in_metadata = any_word_query(fields.metadata_words, text_query);
+            let in_metadata = wanted_words_query(fields.metadata_words, text_query);
             let in_revisions = BooleanQuery::intersection(vec![
                 in_metadata,
                 fields.term_query(terms::LATER_REVISION),
@@ -136,9 +136,12 @@ impl Index {
     }
 }
 
-fn any_word_query(field: Field, text_query: &TextQuery) -> Box<dyn Query> {
+fn wanted_words_query(field: Field, text_query: &TextQuery) -> Box<dyn Query> {
     let queries =
         text_query.words.iter().map(|word| word_query(field, word, IndexRecordOption::WithFreqs));
+    if text_query.needs_all_words() {
+        return Box::new(BooleanQuery::intersection(queries.collect()));
+    }
     Box::new(BooleanQuery::union(queries.collect()))
 }
 
