@@ -59,6 +59,19 @@ impl AccountsAt {
         Self { table: Arc::clone(&self.table), height: height.min(self.height) }
     }
 
+    /// The keys from `first` to `last` that have ever had shares, or some if there are more than `most`. The ids of assets
+    /// in that range pass for keys, so it should be narrow.
+    pub fn keys_between(
+        &self,
+        first: &PublicKey,
+        last: &PublicKey,
+        most: usize,
+    ) -> Result<Vec<PublicKey>, StoreError> {
+        let range = Family::Number.key(&first.0)..=Family::Number.key(&last.0);
+        let rows = self.table.keys_within(range, most)?;
+        Ok(rows.iter().filter_map(|row| row.last_chunk().copied().map(PublicKey)).collect())
+    }
+
     /// What a key has of an asset.
     pub fn balance(&self, owner: &PublicKey, asset: &TransactionId) -> Result<Amounts, StoreError> {
         match (number_of(&self.table, &owner.0)?, number_of(&self.table, &asset.0)?) {

@@ -192,6 +192,30 @@ impl Table {
         take_in_order(found.values(), backwards, most).map(|bytes| self.decode(bytes)).collect()
     }
 
+    /// Some keys within a range of a family that is not scanned. It looks at all such rows in memory.
+    pub(crate) fn keys_within(
+        &self,
+        keys: RangeInclusive<Vec<u8>>,
+        most: usize,
+    ) -> Result<Vec<Slice>> {
+        let is_within =
+            |key: &[u8]| (keys.start().as_slice()..=keys.end().as_slice()).contains(&key);
+        let mut found = Vec::new();
+        {
+            let Unflushed { new, frozen } = &*self.unflushed.read();
+            for rows in frozen.as_deref().into_iter().chain([new]) {
+                found.extend(rows.unsorted_keys().filter(|key| is_within(key)).take(most).cloned());
+            }
+        }
+        if let Some((rows, _)) = self.tree.get() {
+            for row in rows.range(keys).take(most) {
+                let (key, _) = row.into_inner().map_err(|it| self.failed("reading", it))?;
+                found.push(key);
+            }
+        }
+        Ok(found)
+    }
+
     pub(crate) fn put(&self, key: &[u8], value: &impl Row) {
         let value = encode(value).into();
         self.unflushed.write().new.insert(key, value);

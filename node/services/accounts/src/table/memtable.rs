@@ -55,6 +55,11 @@ impl Memtable {
         rows.map(|(key, value)| (key.bytes.clone(), value.clone()))
     }
 
+    /// The keys of the rows that are not scanned, in any order.
+    pub(super) fn unsorted_keys(&self) -> impl Iterator<Item = &Slice> {
+        self.others.keys()
+    }
+
     pub(super) fn insert(&mut self, key: &[u8], value: Slice) {
         let bytes = key.len() + value.len() + ROW_OVERHEAD_BYTES;
         let replaced = if Family::is_scanned(key) {
