@@ -50,7 +50,9 @@ pub(super) fn plan(
     doubts: &mut Vec<String>,
 ) -> Result<Plan, String> {
     let has_assets = begins_with(&table.names, &HEAD);
-    let is_export = has_assets || begins_with(&table.names, &STATEMENT_HEAD);
+    // Not all statements have the last column, `refund_of`.
+    let is_export =
+        has_assets || begins_with(&table.names, &STATEMENT_HEAD[..STATEMENT_HEAD.len() - 1]);
     // A reference stays as it is written, or its row would be paid again.
     if options.is_payout() {
         return Plan::of_table(table, options, doubts);

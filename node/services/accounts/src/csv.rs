@@ -5,7 +5,7 @@ mod guards;
 
 use cairn_api_types::{
     accounts::{Amounts, Balance, Movement, StatementEntry},
-    time::Zone,
+    time::{LocalTime, Zone},
 };
 use cairn_ledger::{
     class::{Comparison, Decimals, UniqueField},
@@ -20,12 +20,12 @@ const LINE_END: &str = "\r\n";
 
 /// The columns of an account statement.
 #[rustfmt::skip]
-pub const STATEMENT_HEAD: [&str; 22] = [
+pub const STATEMENT_HEAD: [&str; 23] = [
     "time", "height", "kind", "asset", "asset_id",
     "net_own", "net_joint", "net_escrow_in", "net_escrow_out",
     "own", "joint", "escrow_in", "escrow_out",
     "retired", "counterparties", "transaction_id", "group",
-    "metadata", "move_id", "from_ledger", "to_ledger", "refund_to",
+    "metadata", "move_id", "from_ledger", "to_ledger", "refund_to", "refund_of",
 ];
 
 /// How a statement shows times, keys and ledgers.
@@ -95,24 +95,28 @@ pub fn printable(text: &str) -> String {
     text.replace(|c: char| c.is_control() && !BREAKS.contains(&c), "\u{fffd}")
 }
 
-/// The row of a statement with the balance at a height. `kind` is `opening` or `closing`.
+/// The row of a statement with the balance at a height. `kind` is `opening` or `closing`, and `time` is that end of the
+/// period, if it has one.
 pub fn balance_cells(
     kind: &str,
+    time: Option<LocalTime>,
     height: Height,
     balance: &Balance,
     asset_name: &str,
     decimals: Decimals,
 ) -> Vec<String> {
-    let first = ["", &height.to_string(), kind, asset_name, &balance.asset_id.to_string()]
-        .map(str::to_owned);
+    let time = time.map(|time| format!("{time:.3}")).unwrap_or_default();
+    let first =
+        [time.as_str(), &height.to_string(), kind, asset_name, &balance.asset_id.to_string()]
+            .map(str::to_owned);
     let empty = <[String; 4]>::default();
-    [&first[..], &empty, &amount_cells(balance.amounts, decimals), &empty, &empty, &empty[..1]]
+    [&first[..], &empty, &amount_cells(balance.amounts, decimals), &empty, &empty, &empty[..2]]
         .concat()
 }
 
 /// The row of a statement with a movement.
 pub fn movement_cells(entry: &StatementEntry, asset_name: &str, style: &Style<'_>) -> Vec<String> {
-    let StatementEntry { movement, metadata, erased, moved, decimals, .. } = entry;
+    let StatementEntry { movement, metadata, erased, moved, decimals, refund_of, .. } = entry;
     let Movement { transaction_id, asset_id, decided, net, balance, retired, group, .. } = movement;
     let first = [
         format!("{:.3}", style.zone.at(decided.time_ms)),
@@ -145,6 +149,7 @@ pub fn movement_cells(entry: &StatementEntry, asset_name: &str, style: &Style<'_
         &last,
         &[metadata],
         &moved.unwrap_or_default(),
+        &[refund_of.map(|id| id.to_string()).unwrap_or_default()],
     ]
     .concat()
 }

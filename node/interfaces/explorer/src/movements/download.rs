@@ -75,7 +75,7 @@ fn text(
     let balances = |kind, height, side: &Listed<Balance>| -> Vec<_> {
         let cells = |it: &Balance| {
             let (name, decimals) = &labels[&it.asset_id];
-            csv::balance_cells(kind, height, it, name, *decimals)
+            csv::balance_cells(kind, None, height, it, name, *decimals)
         };
         side.items.iter().map(cells).collect()
     };

@@ -135,7 +135,7 @@ async fn a_statement_has_pages_and_its_download_is_whole_or_refused() {
     assert_eq!([&first, &second].map(|page| page.matches("Received from").count()), [99, 50]);
     assert!(!second.contains("Sent to"), "all pages have one height");
     let file = browse(&world, &format!("{path}.csv?as_of=1"), HTML).await.text;
-    let closing = format!(",1,closing,(no class),{},,,,,604,0,0,0,,,,,,,,,", made.id);
+    let closing = format!(",1,closing,(no class),{},,,,,604,0,0,0,,,,,,,,,,", made.id);
     assert_eq!((file.lines().count(), file.lines().last()), (152, Some(closing.as_str())));
     let refused = browse(&world, &format!("{path}.csv"), HTML).await;
     assert!(refused.status.is_client_error() && refused.text.contains("cairn statement"));

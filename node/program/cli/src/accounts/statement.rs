@@ -85,14 +85,14 @@ pub(crate) fn run(
     explain(cutoff, end.last_ms().or(since.map(Moment::start_ms)));
     let head: &[&str] = if context.is_csv { &csv::STATEMENT_HEAD } else { &TABLE_HEAD };
     let mut sheet = Sheet::new(&client, context, head);
-    let add_balances = |sheet: &mut Sheet<'_>, kind: &str, height| {
+    let add_balances = |sheet: &mut Sheet<'_>, kind: &str, time_ms: Option<u64>, height| {
         let pages = || balances(&client, &owner, query.clone().as_of(height));
         let asset_of = |entry: &BalanceEntry| Some(entry.balance.asset_id);
         sheet.add(pages, asset_of, |sheet, &BalanceEntry { balance, decimals, .. }| {
             let Balance { asset_id, amounts, .. } = &balance;
             let name = sheet.asset_name(asset_id, balance.home)?;
             let cells = if context.is_csv {
-csv::balance_cells(kind, height, &balance, &name, decimals)
+csv::balance_cells(kind, time_ms.map(|ms| zone.at(ms)), height, &balance, &name, decimals)
 } else {
 let asset = with_id(&name, asset_id);
                     let held = described(*amounts, "", decimals);
@@ -105,7 +105,7 @@ let asset = with_id(&name, asset_id);
             Ok((cells, marked(json, decimals)))
         })
     };
-    add_balances(&mut sheet, "opening", opening_height)?;
+    add_balances(&mut sheet, "opening", since.map(Moment::start_ms), opening_height)?;
     let period = query.clone().parameter("opening_height", opening_height).as_of(cutoff.as_of);
     let links = LazyCell::new(|| client.link_names());
     let ledger = |chain: ChainId| match links.get(&chain.to_string()) {
@@ -131,7 +131,7 @@ let asset = with_id(&name, asset_id);
             Ok((cells, json))
         },
     )?;
-    add_balances(&mut sheet, "closing", cutoff.as_of)?;
+    add_balances(&mut sheet, "closing", end.last_ms(), cutoff.as_of)?;
     sheet.flush().map(|()| Printed::nothing())
 }
 
