@@ -34,13 +34,13 @@ def rewrite(config: Path, text: str, *replicas: Replica, logs: str = "was read a
 
 
 def add_secret(config: Path, *replicas: Replica) -> Json:
-    """Returns the request that puts it in force."""
+    """Returns the request that puts it in force, and moves all accounts."""
     files = sorted(it.name for it in config.parent.glob("later-*"))
     file = config.with_name(f"later-{len(files)}")
     file.write_text(secrets.token_hex(32))
     rest = [line for line in config.read_text().splitlines() if not line.startswith("later_secret_files")]
     rewrite(config, "\n".join([f"later_secret_files = {[*files, file.name]}", *rest, ""]), *replicas)
-    return json.loads(run("key", "show", file, "-o", "json").stdout)
+    return json.loads(run("key", "show", file, "-o", "json").stdout) | {"moves": "all_now"}
 
 
 def is_replaced(port: int, account: Json) -> bool:
@@ -125,6 +125,44 @@ class Secrets(unittest.TestCase):
         for row, is_open in zip(rows, [True, False, False], strict=True):
             shown = first.get(f"transactions/{row['transaction_id']}?reader=ann")
             self.assertEqual(shown["metadata"]["order"] == row["metadata"]["order"], is_open)
+
+    def test_only_the_choice_to_move_all_replaces_the_key_of_an_account_that_does_not_write(self) -> None:
+        api, other = self.api, self.other
+        first = api.post("transfers", payment(self.asset, "bank", "idle"), "first")
+        for name in "ann", "bob", "cy":
+            api.post("transfers", payment(self.asset, "bank", name, "5"))
+        api.post("accounts/ann/reader-key", {})
+        change = add_secret(self.config, *self.replicas)
+
+        def moved() -> set[str]:
+            return {it["name"] for it in other.get("accounts")["items"] if is_replaced(PORT, it)}
+
+        refusal = api.ask("POST", "secret-changes", {"fingerprint": change["fingerprint"]})
+        self.assertEqual(refusal.problem, (400, "FIELD_MISSING", "moves"))
+        self.assertIn("belong together", refusal.json["detail"])
+        for caller in api, other:
+            self.assertIn("next write", caller.post("secret-changes", change | {"moves": "at_next_write"})["warning"])
+        api.open("opened")
+        self.assertEqual(moved(), set())
+        self.assertEqual(other.post("transfers", payment(self.asset, "bank", "idle"), "first"), first)
+        other.post("transfers", payment(self.asset, "bank", "paid"))
+        self.assertEqual(moved(), {"bank"})
+        writes = [{"transfer": payment(self.asset, name, "idle")} for name in ("ann", "bob")]
+        self.assertEqual(api.post("writes", {"atomic": False, "writes": writes})["failed"], 0)
+        self.assertEqual(moved(), {"bank", "ann", "bob"})
+
+        seal = {"metadata": {"order": "7"}, "seal": [{"field": "metadata.order", "readers": ["ann"]}]}
+        sealed = api.post("transfers", payment(self.asset, "bob", "ann") | seal)["transaction_id"]
+        old = Caller(self.serve(self.first_config, 2).port)
+        for caller, is_open in (other, True), (old, False):
+            self.assertEqual(caller.get(f"transactions/{sealed}?reader=ann")["metadata"]["order"] == "7", is_open)
+        self.assertEqual(old.ask("GET", "accounts").problem[:2], (503, "SIGNER_FAILED"), "it reads no new name")
+        self.assertEqual(old.ask("POST", "transfers", payment(self.asset, "ann", "cy")).status, 503)
+        api.post("accounts/opened/erase-name", {})
+
+        self.assertIn("belong together", other.post("secret-changes", change)["warning"])
+        api.open("late")
+        self.assertEqual(moved(), {"bank", "ann", "bob", "cy", "idle", "paid", "late"})
 
     def test_no_payment_fails_during_a_change_and_a_later_one_asks_for_no_signer(self) -> None:
         payers = [f"payers:{number}" for number in range(6)]
@@ -217,6 +255,11 @@ class Secrets(unittest.TestCase):
         self.api.post("accounts/bank/signer", signers[0])
         paid = self.api.post("transfers", sealed, "R-1")
         self.api.post("transfers", plain, "plain")
+        whole = {"atomic": True, "writes": [{"transfer": plain}]}
+        self.api.post("writes", whole, "whole")
+        back = self.api.post("transfers", payment(self.asset, "ann", "bank"))["transaction_id"]
+        refund = {"transaction_id": back, "by": "bank", "metadata": {"reference": "R-2"}}
+        self.api.post("reversals", refund, "R-2")
         self.api.post("accounts/bank/signer", signers[1])
         self.assertEqual(self.other.post("transfers", sealed, "R-1"), paid)
 
@@ -225,9 +268,19 @@ class Secrets(unittest.TestCase):
         self.assertIn("lacks a former key", lacking.ask("POST", "transfers", sealed, "R-1").text)
         self.assertEqual(lacking.ask("POST", "transfers", plain, "plain").problem[:2], (503, "SIGNER_FAILED"))
         self.assertEqual(lacking.ask("POST", "accounts/bank/closed-keys", {"key": "R-1"}).status, 503)
+        with self.subTest("atomic list"):
+            self.assertEqual(lacking.ask("POST", "writes", whole, "whole").problem[:2], (503, "SIGNER_FAILED"))
+        with self.subTest("list"):
+            repeated = [{"transfer": plain, "idempotency_key": "plain"}, {"transfer": sealed, "idempotency_key": "R-1"}]
+            too_much = {"transfer": plain | {"amount": "999999"}}
+            items = lacking.post("writes", {"atomic": False, "writes": [*repeated, too_much]})["items"]
+            codes = [item["problem"]["code"] for item in items]
+            self.assertEqual(codes, ["SIGNER_FAILED", "SIGNER_FAILED", "INSUFFICIENT_FUNDS"])
+        with self.subTest("a repetition that has no plan any more"):
+            self.assertEqual(lacking.ask("POST", "reversals", refund, "R-2").problem[:2], (503, "SIGNER_FAILED"))
         lacking.post("transfers", plain)
         lacking.post("events?issuer=bank&id_fields=seq", {"seq": 1})
-        self.assertEqual(lacking.balances(self.asset, "ann"), ["3"])
+        self.assertEqual(lacking.balances(self.asset, "ann"), ["4"])
         self.assertEqual(len(lacking.get("accounts/bank/balances")["items"]), 2, "the asset and one event")
 
     def test_a_replica_without_a_secret_gives_no_verdict_that_depends_on_it(self) -> None:
@@ -347,3 +400,8 @@ class Shards(unittest.TestCase):
         for asset in assets:
             api.post("transfers", payment(asset, "bank", "new"))
         self.assertEqual([is_replaced(port, api.get("accounts/new")) for port in ledger.ports], [True, True])
+        api.post("secret-changes", add_secret(config, replica) | {"moves": "at_next_write"})
+        for asset in assets:
+            api.post("transfers", payment(asset, "new", "bank"))
+        path = f"/api/v2/accounts/{api.get('accounts/new')['public_key']}/signer"
+        self.assertEqual([len(request(port, "GET", path).json["successors"]) for port in ledger.ports], [2, 2])

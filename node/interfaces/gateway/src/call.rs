@@ -29,7 +29,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::{
     grants::{Grant, Mention, authorize},
-    handlers::{Answer, lists},
+    handlers::{Answer, lists, secrets},
     keys::{IN_HEADER, idempotency_key},
     ledger::Ledger,
     rejection::Rejection,
@@ -154,6 +154,7 @@ async fn handle_once(call: &Call<'_>) -> Answer {
             threads.run(|| answer(call)).await
         }
         Handler::ListOfWrites => lists::write(call).await,
+        Handler::SecretChange => secrets::change(call).await,
         Handler::Write { plan, answer } => writes::commit(call, plan, answer).await,
     }
 }

@@ -29,6 +29,7 @@ use crate::{
     call::Call,
     lookup::SharedLookup,
     rejection::{LEDGER_UNAVAILABLE, NOT_POSSIBLE, Rejection},
+    signers::moves::KeyPair,
     threads::block_on,
 };
 
@@ -121,9 +122,15 @@ impl Directory {
         Ok(self.entries.check_secrets(client)?)
     }
 
-    /// Puts a later secret in force. From then on, no replica keeps a name whose account an earlier secret controls.
-    pub(crate) fn change_secret(&self, call: &Call<'_>, secret: usize) -> Result<(), Rejection> {
-        let pairs = self.entries.moves_to(call.client, secret)?;
+    /// The replacements that put a later secret in force. With `moves_all`, no replica then keeps a name whose account an
+    /// earlier secret controls.
+    pub(crate) fn moves_to(
+        &self,
+        call: &Call<'_>,
+        secret: usize,
+        moves_all: bool,
+    ) -> Result<Vec<KeyPair>, Rejection> {
+        let pairs = self.entries.moves_to(call.client, secret, moves_all)?;
         for [_, new] in &pairs {
             if call.client.present_signer(&new.signer())? != new.signer() {
                 let why = "is that of a secret that is replaced already: list `later_secret_files` in the order in \
@@ -131,7 +138,7 @@ impl Directory {
                 return Err(Rejection::at("fingerprint", ErrorCode::FieldValue, why));
             }
         }
-        call.replace(pairs)
+        Ok(pairs)
     }
 
     /// Commits those of these names which the ledger lacks. A write waits for that, so no shares go to a name that is lost,
@@ -292,8 +299,8 @@ impl Directory {
         Ok(Arc::new(keys.into_iter().zip(slots).collect()))
     }
 
-    /// The entries of all waiting calls share a round of the client. An account first moves to the secret in force, and
-    /// the ledger refuses its entry if that secret is replaced meanwhile.
+    /// The entries of all waiting calls share a round of the client. Once a change has moved all accounts, a new one moves
+    /// first, and the ledger refuses its entry if another such change comes between.
     async fn commit(
         &self,
         call: &Call<'_>,
@@ -305,9 +312,9 @@ impl Directory {
             Some(secret) => secret,
             None => threads.run(|| self.entries.secret_in_force(call.client)).await?,
         };
-        if secret.number > 0 {
+        if secret.moves_all {
             let names = Vec::from_iter(missing.iter().map(|(name, _)| *name));
-            let moved = threads.run(|| call.move_all(&names, secret.number)).await;
+            let moved = call.move_all(&names, secret.number).await;
             moved.map_err(|rejection| NotKept { rejection, outage: None })?;
         }
         let Class(class) = self.class(call, memory).await?;

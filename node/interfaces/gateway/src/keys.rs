@@ -87,7 +87,7 @@ fn unquoted(key: &str) -> Option<String> {
     Some(text)
 }
 
-impl Call<'_> {
+impl<'a> Call<'a> {
     /// Fails if a repetition of the request would pay again. `place` is where its key belongs.
     pub(crate) fn require_key(&self, place: &str) -> Result<(), Rejection> {
         if self.idempotency_key.is_some() || !self.route.moves_shares {
@@ -120,9 +120,11 @@ impl Call<'_> {
         // Nothing proves that this is a repetition, so the reason why it has no plan decides.
         let status = match self.route.handler {
             Handler::Write { plan, .. } => plan(self).err().map(|rejection| rejection.0.status),
-            Handler::Direct(_) | Handler::ListOfWrites | Handler::Offer(_) | Handler::Events(_) => {
-                None
-            }
+            Handler::Direct(_)
+            | Handler::ListOfWrites
+            | Handler::SecretChange
+            | Handler::Offer(_)
+            | Handler::Events(_) => None,
         };
         match first {
             Ok(sent) if status == Some(410) || self.has_declared(&sent) => Some(Ok(sent)),
@@ -131,13 +133,18 @@ impl Call<'_> {
         }
     }
 
-    /// The keys of the accounts that sign, each once.
-    pub(crate) fn signers(&self) -> Option<Vec<Arc<SigningKey>>> {
+    /// The accounts that sign, each once.
+    pub(crate) fn signer_names(&self) -> Vec<&'a str> {
         let mut names = Vec::new();
         for mention in self.mentions.iter().filter(|mention| mention.role == Role::Signer) {
             names.extend(mention.name.filter(|name| !names.contains(name)));
         }
-        names.into_iter().map(|name| self.signing_key(name).ok()).collect()
+        names
+    }
+
+    /// Their keys.
+    pub(crate) fn signers(&self) -> Option<Vec<Arc<SigningKey>>> {
+        self.signer_names().into_iter().map(|name| self.signing_key(name).ok()).collect()
     }
 
     /// A closing counts only if no shard has the write, and each has answered.

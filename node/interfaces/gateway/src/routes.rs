@@ -44,6 +44,8 @@ pub(crate) enum Handler {
     Offer(fn(&Call<'_>) -> Answer),
     /// It reads the body itself, whatever its media type is.
     Events(fn(&Call<'_>) -> Answer),
+    /// It changes the secret, and needs no thread while it waits for the shards.
+    SecretChange,
 }
 
 /// Gives the transactions of a request, or none if the ledger has its effect already. It signs and sends nothing.

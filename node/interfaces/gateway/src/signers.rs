@@ -1,35 +1,34 @@
-//! Finds the key that signs for an account, and moves accounts to other keys.
+//! Finds the key that signs for an account.
 //!
 //! Only the ledger knows which of its keys signs for an account, so replicas agree, and a move that was cut off can be
 //! repeated. A replica remembers the answer until the ledger refuses that key. A gateway without later keys asks nothing.
+
+pub(crate) mod moves;
 
 use std::{
     collections::{HashMap, HashSet},
     iter,
     sync::Arc,
-    thread,
-    time::Duration,
 };
 
 use cairn_base::clock::Stopwatch;
 use cairn_client::{
-    Client, Error, ErrorCode, MoveError, PaymentError, PublicKey, ShardError, SigningKey, Wait,
+    Error, ErrorCode, MoveError, PaymentError, PublicKey, ShardError, SigningKey,
     keys::{address_of, former_keys},
     writes::{Step, WriteRequest},
 };
 use tokio::task::block_in_place;
 
+use self::moves::Signers;
 use crate::{
     LOG_TARGET,
     accounts::later::{KnownSigner, LaterKeys, Source},
     call::{Call, log},
     handlers::Answer,
-    rejection::{LEDGER_UNAVAILABLE, Rejection, SIGNER_FAILED},
+    keys::bare,
+    rejection::{Rejection, SIGNER_FAILED},
+    writes::element::Element,
 };
-
-/// A call waits so long until each shard has a replacement.
-const DELIVERED_WITHIN: Duration = Duration::from_secs(15);
-const ASKED_EVERY: Duration = Duration::from_millis(100);
 
 /// The ledger's refusals of a key that is not, or not yet, the present signer.
 const WRONG_SIGNER: [ErrorCode; 2] = [ErrorCode::KeyReplaced, ErrorCode::KeyNotSuccessor];
@@ -48,85 +47,14 @@ impl Call<'_> {
         }
     }
 
-    /// Moves accounts to a secret, with their reader keys. Returns those for which a stranger's key signs.
-    pub(crate) fn move_accounts<'n>(
-        &self,
-        names: &[&'n str],
-        secret: usize,
-    ) -> Result<Vec<&'n str>, Rejection> {
-        let accounts = &self.service.accounts;
-        let later = accounts.later();
-        let addresses = Vec::from_iter(names.iter().map(|name| accounts.public_key(name)));
-        let signers = present_signers(self.client, &addresses)?;
-        let are_readers = self.client.are_readers(&addresses)?;
-        let (mut lost, mut pairs, mut readers) = (Vec::new(), Vec::new(), Vec::new());
-        for ((&name, signer), is_reader) in names.iter().zip(signers).zip(are_readers) {
-            let Some(present) = accounts.source_with(&later, name, signer) else {
-                lost.push(name);
-                continue;
-            };
-            let wanted = present.max(self.source_under(&later, name, secret));
-            if wanted == Source::Secret(secret) {
-                let key = |source| self.key_from(&later, name, source);
-                pairs.push([key(present)?, key(wanted)?]);
-            }
-            readers.extend(is_reader.then_some((name, wanted)));
-        }
-        self.replace(pairs)?;
-        for (name, source) in readers {
-            let keys = accounts.current_reader_keys(name, secret);
-            self.client.renew_reader_key(
-                &*self.key_from(&later, name, source)?,
-                &keys,
-                self.end,
-            )?;
-        }
-        Ok(lost)
+    /// Gives requests the keys that sign for their accounts now, and waits until the shards know those.
+    pub(crate) async fn renew_signers(&self, requests: &mut [WriteRequest]) {
+        let signers = self.service.threads.run(|| self.exchange_signers(requests)).await;
+        let _ = self.await_shards(&signers).await;
     }
 
-    /// The same, but it fails for such an account.
-    pub(crate) fn move_all(&self, names: &[&str], secret: usize) -> Result<(), Rejection> {
-        if secret == 0 {
-            return Ok(());
-        }
-        self.move_accounts(names, secret)?.first().map_or(Ok(()), |name| Err(self.lost(name)))
-    }
-
-    /// Moves an account to one of its sources, unless it has a greater one. Returns the source that it has then.
-    pub(crate) fn move_to(&self, name: &str, wanted: Source) -> Result<Source, Rejection> {
-        let later = self.service.accounts.later();
-        self.client.current_height()?;
-        let (present, _) = self.present_source(&later, name)?;
-        let wanted = wanted.max(present);
-        let key = |source| self.key_from(&later, name, source);
-        self.replace(vec![[key(present)?, key(wanted)?]])?;
-        Ok(wanted)
-    }
-
-    /// Replaces the first key of each pair, unless it is the second. Returns when the second signs on every shard.
-    pub(crate) fn replace(&self, pairs: Vec<[Arc<SigningKey>; 2]>) -> Result<(), Rejection> {
-        let changed = pairs.iter().filter(|[old, new]| old.signer() != new.signer());
-        let statements = changed.map(|[old, new]| self.client.sign_replacement(old, new));
-        let statements = statements.collect::<Result<Vec<_>, _>>()?;
-        self.request.add_debt(statements.len());
-        let sent = self.client.send_all(&statements, Wait::Committed);
-        let successors = Vec::from_iter(pairs.iter().map(|[_, new]| (new.public(), new.signer())));
-        // Another replica may have been faster. The outcome says nothing about that of the call's own write.
-        if !statements.is_empty() && !have_signers(self.client, &successors)? {
-            let cause = match sent {
-                Ok(reports) => reports.into_iter().find_map(|it| it.reason).map(|it| it.message),
-                Err(error) => Some(error.to_string()),
-            };
-            let cause = cause.unwrap_or_else(|| "it is not committed yet".to_owned());
-            let why = format!("a key was not replaced, so repeat the request: {cause}");
-            return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
-        }
-        self.await_shards(&successors)
-    }
-
-    /// Gives requests the keys that sign for their accounts now. A spender's key also signs for the owner of an allowance,
-    /// so a key is known by its signer.
-    pub(crate) fn renew_signers(&self, requests: &mut [WriteRequest]) {
+    /// A spender's key also signs for the owner of an allowance, so a key is known by its signer.
+    fn exchange_signers(&self, requests: &mut [WriteRequest]) -> Signers {
         let accounts = &self.service.accounts;
         let later = accounts.later();
         let steps = requests.iter_mut().flat_map(|request| &mut request.steps);
@@ -137,7 +65,7 @@ impl Call<'_> {
                 |name: &Arc<str>| accounts.source_with(&later, name, key.signer()).is_some();
             names.extend(later.name(&key.public()).filter(is_own).map(|name| (key.signer(), name)));
         }
-        self.look_up_again(&later, names.values().map(|name| &**name).collect());
+        let signers = self.look_up_again(&later, names.values().map(|name| &**name).collect());
         for key in keys {
             match names.get(&key.signer()).map(|name| self.signing_key(name)) {
                 Some(Ok(present)) if present.public() == key.public() => *key = present,
@@ -145,6 +73,7 @@ impl Call<'_> {
                 _ => {}
             }
         }
+        signers
     }
 
     /// Whether the ledger has refused a key of the call, whose accounts are then looked up again.
@@ -156,42 +85,46 @@ impl Call<'_> {
         let has_signed =
             |name: &&str| later.name(&self.service.accounts.public_key(name)).is_some();
         let names = self.names().filter(has_signed).collect();
-        self.service.threads.run(|| self.look_up_again(&later, names)).await;
+        let signers = self.service.threads.run(|| self.look_up_again(&later, names)).await;
+        let _ = self.await_shards(&signers).await;
         !later.is_empty()
     }
 
-    /// Withdraws the conflicts among the answers to writes, unless this replica has all their keys. Without one it does not
-    /// recognise a repetition, and would refuse a write that is committed.
+    /// Withdraws the conflicts among the answers to a write, or to the elements of a list, unless this replica has all their
+    /// keys. Without one it does not recognise a repetition, and would refuse a write that is committed.
     pub(crate) async fn confirm_conflicts(&self, answers: &mut [Answer]) {
-        let mut conflicts: Vec<&mut Rejection> = Vec::new();
-        for answer in answers {
-            conflicts.extend(answer.as_mut().err().filter(|it| it.0.status == 409));
-        }
-        if conflicts.is_empty() {
+        let is_conflict = |answer: &Answer| answer.as_ref().is_err_and(|it| it.0.status == 409);
+        if !answers.iter().any(is_conflict) {
             return;
         }
-        let is_key_used = conflicts.iter().any(|it| it.0.code == ErrorCode::IdempotencyKeyUsed);
-        let check = || -> Result<(), Rejection> {
-            self.service.directory.check_secrets(self.client)?;
-            if is_key_used {
-                for key in self.signers().unwrap_or_default() {
-                    self.client.check_former_keys(&key)?;
+        let confirm = || {
+            let secrets = self.service.directory.check_secrets(self.client);
+            let elements = Vec::from_iter(Element::all_of(self).into_iter().flatten());
+            let is_each = self.body.boolean("atomic") == Some(false);
+            for (at, answer) in answers.iter_mut().enumerate().filter(|(_, it)| is_conflict(it)) {
+                let Err(conflict) = answer else { continue };
+                let own = elements.iter().filter(|element| !is_each || element.at == at);
+                let calls = Vec::from_iter(iter::once(self).chain(own.map(|it| &it.call)));
+                let checked = secrets.clone().and_then(|()| check_former_keys(&calls, conflict));
+                if let Err(doubt) = checked {
+                    *conflict = doubt;
                 }
             }
-            Ok(())
         };
-        if let Err(doubt) = self.service.threads.run(check).await {
-            for conflict in conflicts {
-                conflict.clone_from(&doubt);
-            }
-        }
+        self.service.threads.run(confirm).await;
+    }
+
+    /// Whether it may seal the text of an idempotency key, which only the secret of the key that has signed it finds.
+    fn may_seal(&self, key: &str) -> bool {
+        let has_key = |field| self.body.json(field).is_some_and(|json| json.contains(&bare(key)));
+        self.body.has("seal") || ["metadata", "data"].into_iter().any(has_key)
     }
 
     /// A failure shows when the key is used.
-    fn look_up_again(&self, later: &LaterKeys, names: HashSet<&str>) {
+    fn look_up_again(&self, later: &LaterKeys, names: HashSet<&str>) -> Signers {
         let _ = self.client.current_height();
         let keys = names.into_iter().filter_map(|name| self.look_up_signer(later, name).ok());
-        let _ = self.await_shards(&Vec::from_iter(keys.map(|key| (key.public(), key.signer()))));
+        keys.map(|key| (key.public(), key.signer())).collect()
     }
 
     fn look_up_signer(&self, later: &LaterKeys, name: &str) -> Result<Arc<SigningKey>, Rejection> {
@@ -200,7 +133,7 @@ impl Call<'_> {
         if source < self.source_under(later, name, usize::MAX) {
             let secret = self.service.directory.secret_in_force(self.ledger.first())?.number;
             if source < Source::Secret(secret) {
-                self.move_all(&[name], secret)?;
+                self.move_writers(&[name], secret)?;
                 self.ledger.first().current_height()?;
                 (source, formers) = self.present_source(later, name)?;
             }
@@ -259,24 +192,6 @@ impl Call<'_> {
         })
     }
 
-    /// The first shard commits a replacement, and the old key signs on another until that has it too.
-    fn await_shards(&self, successors: &[(PublicKey, PublicKey)]) -> Result<(), Rejection> {
-        let waited = Stopwatch::start();
-        for shard in &self.service.ledger.all()[1..] {
-            while !have_signers(shard, successors)? {
-                if waited.elapsed() >= DELIVERED_WITHIN || self.end.has_come() {
-                    let why = format!(
-                        "a replaced key still signs on the shard {}: check its link, and repeat the request",
-                        shard.shard_name().unwrap_or_default()
-                    );
-                    return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
-                }
-                thread::sleep(ASKED_EVERY);
-            }
-        }
-        Ok(())
-    }
-
     fn lost(&self, name: &str) -> Rejection {
         let why = format!(
             "a key that this gateway lacks signs for the account with the address {}: name it in `later_secret_files` or \
@@ -285,6 +200,19 @@ impl Call<'_> {
         );
         Rejection::new(ErrorCode::KeyReplaced, why)
     }
+}
+
+/// Fails if the calls of one write lack a former key that may have made it, so that the conflict may be no verdict.
+fn check_former_keys(calls: &[&Call<'_>], conflict: &Rejection) -> Result<(), Rejection> {
+    let Some(key) = calls.iter().find_map(|call| call.idempotency_key) else { return Ok(()) };
+    if conflict.0.code == ErrorCode::IdempotencyKeyUsed || calls.iter().any(|it| it.may_seal(key)) {
+        for call in calls {
+            for signer in call.signers().unwrap_or_default() {
+                call.client.check_former_keys(&signer)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Whether the ledger has refused a key of a request, also in a merge or a move before it.
@@ -305,18 +233,4 @@ pub(crate) fn has_wrong_signer(error: &Error) -> bool {
         _ => None,
     };
     cause.is_some_and(has_wrong_signer) || error.code().is_some_and(|it| WRONG_SIGNER.contains(it))
-}
-
-fn present_signers(shard: &Client, addresses: &[PublicKey]) -> Result<Vec<PublicKey>, Error> {
-    shard.current_height()?;
-    shard
-        .read_each(addresses, |client, address| client.present_signer(address))
-        .into_iter()
-        .collect()
-}
-
-/// Whether the second key of each pair signs for the first on a shard.
-fn have_signers(shard: &Client, pairs: &[(PublicKey, PublicKey)]) -> Result<bool, Error> {
-    let (addresses, signers): (Vec<_>, Vec<_>) = pairs.iter().copied().unzip();
-    Ok(pairs.is_empty() || present_signers(shard, &addresses)? == signers)
 }

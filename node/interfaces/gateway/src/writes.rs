@@ -138,7 +138,7 @@ impl<'a> Call<'a> {
         };
         let places = Vec::from_iter((first..outcomes.len()).filter(has_failed));
         let mut again = Vec::from_iter(places.iter().map(|at| copies[*at].clone()));
-        threads.run(|| self.renew_signers(&mut again)).await;
+        self.renew_signers(&mut again).await;
         for (at, outcome) in places.into_iter().zip(self.ledger.submit_each(threads, again).await) {
             outcomes[at] = outcome;
         }

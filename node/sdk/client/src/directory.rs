@@ -7,7 +7,7 @@
 //! erasure of an entry has such a key too, and the name's next entry has the next generation. The *administrator*, another
 //! key from the secret, declares the class of the entries and erases them.
 //!
-//! A later secret is *in force* once its keeper has replaced the one before. It encrypts the new names. The addresses of
+//! A later secret is *in force* once its administrator has replaced the one before. It encrypts the new names. The addresses of
 //! keeper and administrator, the class and the keyed hashes stay those of the first secret.
 //!
 //! A name counts only for the key that follows from it, so nobody can show a wrong one. A validator can hide one.
@@ -155,7 +155,7 @@ impl Directory {
             .metadata(format!(r#"{{"encrypted":"{}"}}"#, secret.keys.encrypt(name)))
             .about(Subject::Key(self.keys.keeper.public()));
         let statement = class.into_iter().fold(statement, Create::class);
-        let step = Step::new(Change::Create(statement), Arc::clone(&secret.keys.keeper));
+        let step = Step::new(Change::Create(statement), Arc::clone(&secret.keeper));
         WriteRequest::new(vec![step], Some(NamedRequest::new(self.keys.slot_text(slot), "")))
     }
 

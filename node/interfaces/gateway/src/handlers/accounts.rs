@@ -20,6 +20,7 @@ use crate::{
     grants::{Mention, Role},
     rejection::{ACCOUNT_UNKNOWN, NOT_POSSIBLE, Rejection},
     reply::{Object, Reply},
+    threads::block_on,
 };
 
 const PAGE_SIZE: usize = 100;
@@ -51,7 +52,10 @@ pub(crate) fn list(call: &Call<'_>) -> Answer {
 pub(crate) fn enter(call: &Call<'_>) -> Answer {
     let names = call.body.texts("names");
     let sent = call.service.directory.enter(call, &names)?;
-    call.move_all(&names, call.service.directory.secret_in_force(call.client)?.number)?;
+    let secret = call.service.directory.secret_in_force(call.client)?;
+    if secret.moves_all {
+        block_on(call.move_all(&names, secret.number))?;
+    }
     let items = names.iter().map(|name| described(name, &call.service.accounts.public_key(name)));
     Ok(Reply { sent, ..Reply::page(items.collect(), None) })
 }

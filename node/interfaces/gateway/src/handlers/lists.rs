@@ -24,6 +24,10 @@ pub(crate) async fn write(call: &Call<'_>) -> Answer {
             "cannot be given for a list that is not atomic: give each write its `idempotency_key`";
         return Err(Rejection::at(IDEMPOTENCY_KEY, ErrorCode::ParamInvalid, why));
     }
+    if !call.service.accounts.later().secrets.is_empty() {
+        // After a failure each element moves its own account, or says why it cannot.
+        let _ = threads.run(|| call.move_writers_of_list()).await;
+    }
     let mut answers = each::commit(call).await;
     call.confirm_conflicts(&mut answers).await;
     Ok(threads.run(|| results(call, answers)).await)

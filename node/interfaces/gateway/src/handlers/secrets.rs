@@ -14,42 +14,70 @@ use crate::{
 
 const PAGE_SIZE: usize = 1000;
 
-const WARNING: &str = "earlier secrets still control each account whose name is not kept, until its first use: give the \
-                       names that you know to POST /v1/accounts. The move of an account ends its allowances, its open \
-                       offers and the use of its exported key";
+const FINGERPRINT: &str = "fingerprint";
+
+/// The values of the field `moves`.
+pub(crate) const MOVES: [&str; 2] = ["at_next_write", "all_now"];
+
+const NO_CHOICE: &str = "is missing, and nothing was changed. With \"at_next_write\", each account moves when it next \
+                         writes, and earlier secrets control it until then. If one has leaked, use \"all_now\": every \
+                         reader of the ledger can then tell that these addresses, and all that you open later, belong together";
+
+const AT_NEXT_WRITE: &str = "earlier secrets still control each account until its next write, and can disturb the list of \
+                             names: if one has leaked, repeat this with \"moves\": \"all_now\"";
+
+const ALL_NOW: &str = "the ledger shows that these addresses belong together. Earlier secrets still control each account \
+                       whose name is not kept, until its first use: give the names that you know to POST /v1/accounts";
+
+const EFFECTS: &str =
+    "The move of an account ends its allowances, its open offers and the use of its exported key";
 
 /// Each page can be repeated, at any replica.
-pub(crate) fn change(call: &Call<'_>) -> Answer {
-    const FIELD: &str = "fingerprint";
+pub(crate) async fn change(call: &Call<'_>) -> Answer {
+    let (threads, directory) = (&call.service.threads, &call.service.directory);
+    let secret = threads.run(|| wanted_secret(call)).await?;
+    let limit = limit(call)?.unwrap_or(PAGE_SIZE);
+    let no_choice = || call.body.rejection("moves", ErrorCode::FieldMissing, NO_CHOICE);
+    let moves_all = call.body.text("moves").ok_or_else(no_choice)? == MOVES[1];
+    let pairs = threads.run(|| directory.moves_to(call, secret, moves_all)).await?;
+    call.replace(&pairs).await?;
+    let (mut moved, mut lost, mut next) = (0, Vec::new(), None);
+    if moves_all {
+        let list = threads.run(|| directory.list(call, limit, |_| true)).await?;
+        let names = Vec::from_iter(list.names.iter().map(|listed| listed.name.as_str()));
+        lost = call.move_accounts(&names, secret).await?;
+        (moved, next) = (names.len() - lost.len(), list.next.as_ref().map(ToString::to_string));
+    }
+    let (fingerprint, is_complete) = (call.body.required(FINGERPRINT)?, next.is_none());
+    let warning = if moves_all { ALL_NOW } else { AT_NEXT_WRITE };
+    tracing::warn!(target: LOG_TARGET, fingerprint, is_complete, lost = lost.len(), "a later secret is in force; earlier secrets still control the accounts that have not moved");
+    let answer = Object::default()
+        .json("complete", &is_complete)
+        .json("accounts", &moved)
+        .texts("lost", &lost)
+        .text("warning", &format!("{warning}. {EFFECTS}"));
+    Ok(Reply::of(answer.optional_text("next", next)))
+}
+
+/// The number of the secret in the request, if it may come into force.
+fn wanted_secret(call: &Call<'_>) -> Result<usize, Rejection> {
     call.authorize_also(&[Mention {
-        field: FIELD.to_owned(),
+        field: FINGERPRINT.to_owned(),
         role: Role::AllHolders,
         name: None,
     }])?;
-    let (directory, fingerprint) = (&call.service.directory, call.body.required(FIELD)?);
+    let fingerprint = call.body.required(FINGERPRINT)?;
     call.client.require(Protocol::V7)?;
-    let limit = limit(call)?.unwrap_or(PAGE_SIZE);
-    let refused = |why: &str| Err(call.body.rejection(FIELD, ErrorCode::FieldValue, why));
+    let refused = |why: &str| Err(call.body.rejection(FINGERPRINT, ErrorCode::FieldValue, why));
     let known = call.service.accounts.fingerprints();
     let Some(secret @ 1..) = known.iter().position(|it| it.eq_ignore_ascii_case(fingerprint))
     else {
         return refused("is that of no secret in this replica's `later_secret_files`");
     };
-    if directory.secret_in_force(call.client)?.number > secret {
+    if call.service.directory.secret_in_force(call.client)?.number > secret {
         return refused("is that of a secret before the one in force");
     }
-    directory.change_secret(call, secret)?;
-    let list = directory.list(call, limit, |_| true)?;
-    let names = Vec::from_iter(list.names.iter().map(|listed| listed.name.as_str()));
-    let lost = Vec::from_iter(call.move_accounts(&names, secret)?.into_iter().map(str::to_owned));
-    let is_complete = list.next.is_none();
-    tracing::warn!(target: LOG_TARGET, fingerprint, is_complete, lost = lost.len(), "accounts were moved; earlier secrets still control those whose names are not kept");
-    let answer = Object::default()
-        .json("complete", &is_complete)
-        .json("accounts", &(names.len() - lost.len()))
-        .texts("lost", &lost)
-        .text("warning", &WARNING);
-    Ok(Reply::of(answer.optional_text("next", list.next.map(|next| next.to_string()))))
+    Ok(secret)
 }
 
 pub(crate) fn move_to_signer(call: &Call<'_>) -> Answer {

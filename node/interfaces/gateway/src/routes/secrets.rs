@@ -5,9 +5,9 @@ use crate::handlers::secrets;
 
 #[rustfmt::skip]
 pub(super) static ROUTES: &[Route] = &[
-    Route { label: "gateway/changeSecret", path: "/v1/secret-changes", summary: "Put a later secret in force, and move a page of accounts to it",
+    Route { label: "gateway/changeSecret", path: "/v1/secret-changes", summary: "Put a later secret in force, and after a leak move a page of accounts to it",
         action: Action::Keys, parameters: &[ACCOUNTS_OF_PAGE, CURSOR], body: Some(&SECRET_CHANGE), answer: Object(&MOVED_ACCOUNTS),
-        handler: Direct(secrets::change), ..POST },
+        handler: Handler::SecretChange, ..POST },
     Route { label: "gateway/moveToSigner", path: "/v1/accounts/{name}/signer", summary: "Replace the key of an account by one of its `successors`",
         action: Action::Keys, parameters: &[SIGNING_ACCOUNT], body: Some(&SIGNER_CHANGE), answer: Object(&ACCOUNT_SIGNER),
         handler: Direct(secrets::move_to_signer), ..POST },
@@ -19,14 +19,15 @@ const ACCOUNTS_OF_PAGE: Field =
 #[rustfmt::skip]
 const SECRET_CHANGE: Schema = Schema { name: "SecretChange", fields: &[
     required("fingerprint", Text, "That of a secret in `later_secret_files`, which every replica must have"),
+    optional("moves", Word("SecretMoves", &secrets::MOVES), "It has no default, and must be given. `at_next_write`: earlier secrets control each account until it writes. `all_now`, for a leaked secret: the ledger then shows that the addresses belong together"),
 ]};
 
 #[rustfmt::skip]
 const MOVED_ACCOUNTS: Schema = Schema { name: "MovedAccounts", fields: &[
     required("complete", Boolean, "False until the last page: repeat the request with `next` as its `cursor`"),
-    required("accounts", NUMBER,  "The accounts of this page for which no earlier secret signs"),
+    required("accounts", NUMBER,  "The accounts of this page for which no earlier secret signs; 0 with `at_next_write`"),
     optional("lost",     TEXTS,   "Its other accounts: a key that the gateway lacks has replaced theirs"),
-    required("warning",  Text,    "What earlier secrets still control, and what a move ends"),
+    required("warning",  Text,    "What earlier secrets still control, what the ledger shows, and what a move ends"),
     NEXT,
 ]};
 

@@ -1,7 +1,8 @@
-//! Which secret keeps the names. The ledger knows it: its keeper is the present signer of the first one.
+//! Which secret is in force. The ledger knows it: its administrator is the present signer of the first one. Only a change
+//! that moves all accounts replaces the keeper too, so that the ledger refuses the entries that it has overtaken.
 
 use std::{
-    fmt,
+    cmp, fmt,
     sync::{Arc, PoisonError, RwLockReadGuard},
 };
 
@@ -10,15 +11,22 @@ use cairn_ledger::protocol::Protocol;
 use super::{Directory, DirectoryKeys};
 use crate::{Client, Result, SigningKey, TermsError, keys::MasterSecret};
 
-/// The secret that keeps new names.
+/// The secret that encrypts new names, and to which accounts move.
 pub struct SecretInForce {
     /// 0 for the first secret.
     pub number: usize,
+    /// Whether this change or an earlier one has moved all accounts. The first secret must then control no new one.
+    pub moves_all: bool,
     pub(super) keys: Arc<DirectoryKeys>,
+    /// The key that signs for the keeper.
+    pub(super) keeper: Arc<SigningKey>,
 }
 
 /// Selects the keeper or the administrator.
 type Role = fn(&DirectoryKeys) -> &Arc<SigningKey>;
+
+/// The number of a secret, and its keys.
+type NumberedKeys = (usize, Arc<DirectoryKeys>);
 
 const KEEPER: Role = |keys| &keys.keeper;
 const ADMINISTRATOR: Role = |keys| &keys.administrator;
@@ -36,7 +44,12 @@ impl Directory {
     /// The first secret, if it has no other.
     pub fn only_secret(&self) -> Option<SecretInForce> {
         let is_only = self.all_keys().len() == 1;
-        is_only.then(|| SecretInForce { number: 0, keys: Arc::clone(&self.keys) })
+        is_only.then(|| SecretInForce {
+            number: 0,
+            moves_all: false,
+            keys: Arc::clone(&self.keys),
+            keeper: Arc::clone(&self.keys.keeper),
+        })
     }
 
     /// Asks the ledger, unless it has only one secret.
@@ -44,24 +57,33 @@ impl Directory {
     /// # Errors
     /// [`TermsError::SecretMissing`] if it is none of its secrets.
     pub fn secret_in_force(&self, client: &Client) -> Result<SecretInForce> {
-        self.secret_of(client, KEEPER)
+        let administrator = self.secret_of(client, ADMINISTRATOR)?;
+        let keeper = self.secret_of(client, KEEPER)?;
+        let (moves_all, signer) = (keeper.0 > 0, Arc::clone(&keeper.1.keeper));
+        let (number, keys) = cmp::max_by_key(administrator, keeper, |(number, _)| *number);
+        Ok(SecretInForce { number, moves_all, keys, keeper: signer })
     }
 
-    /// The present signers of administrator and keeper, each with its successor by a secret. A key of that secret
-    /// succeeds itself.
-    pub fn moves_to(&self, client: &Client, secret: usize) -> Result<Vec<[Arc<SigningKey>; 2]>> {
+    /// The present signer of the administrator, and with `moves_all` that of the keeper, each with its successor by a secret.
+    /// A key of that secret succeeds itself.
+    pub fn moves_to(
+        &self,
+        client: &Client,
+        secret: usize,
+        moves_all: bool,
+    ) -> Result<Vec<[Arc<SigningKey>; 2]>> {
         let wanted = self.all_keys().get(secret).cloned().ok_or(TermsError::SecretMissing)?;
         let pair = |role: Role| {
-            let present = self.secret_of(client, role)?;
-            let successor = if present.number < secret { &wanted } else { &present.keys };
-            Ok([role(&present.keys), role(successor)].map(Arc::clone))
+            let (number, present) = self.secret_of(client, role)?;
+            let successor = if number < secret { &wanted } else { &present };
+            Ok([role(&present), role(successor)].map(Arc::clone))
         };
-        [ADMINISTRATOR, KEEPER].into_iter().map(pair).collect()
+        [ADMINISTRATOR].into_iter().chain(moves_all.then_some(KEEPER)).map(pair).collect()
     }
 
     /// The key that signs for the administrator.
     pub(super) fn administrator(&self, client: &Client) -> Result<Arc<SigningKey>> {
-        Ok(Arc::clone(&self.secret_of(client, ADMINISTRATOR)?.keys.administrator))
+        Ok(Arc::clone(&self.secret_of(client, ADMINISTRATOR)?.1.administrator))
     }
 
     /// Fails unless it has every secret that has been in force.
@@ -71,29 +93,30 @@ impl Directory {
             result => result?,
         }
         client.current_height()?;
-        let keepers = client.successors(&self.keys.keeper.public())?.successors;
-        let all = self.all_keys();
-        if keepers.iter().all(|keeper| all.iter().any(|keys| keys.keeper.signer() == keeper.key)) {
-            Ok(())
-        } else {
-            Err(TermsError::SecretMissing.into())
+        for role in [ADMINISTRATOR, KEEPER] {
+            let successors = client.successors(&role(&self.keys).public())?.successors;
+            let all = self.all_keys();
+            if !successors.iter().all(|it| all.iter().any(|keys| role(keys).signer() == it.key)) {
+                return Err(TermsError::SecretMissing.into());
+            }
         }
+        Ok(())
     }
 
     pub(super) fn all_keys(&self) -> RwLockReadGuard<'_, Vec<Arc<DirectoryKeys>>> {
         self.all_keys.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn secret_of(&self, client: &Client, role: Role) -> Result<SecretInForce> {
+    fn secret_of(&self, client: &Client, role: Role) -> Result<NumberedKeys> {
         if let Some(only) = self.only_secret() {
-            return Ok(only);
+            return Ok((0, only.keys));
         }
         client.current_height()?;
         let signer = client.present_signer(&role(&self.keys).public())?;
         let all = self.all_keys();
         let number = all.iter().position(|keys| role(keys).signer() == signer);
         let number = number.ok_or(TermsError::SecretMissing)?;
-        Ok(SecretInForce { number, keys: Arc::clone(&all[number]) })
+        Ok((number, Arc::clone(&all[number])))
     }
 }
 
