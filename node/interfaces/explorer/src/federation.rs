@@ -25,12 +25,12 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
             None => p {
                 "The federation has a quorum. "
                 @match status.quorum_margin {
-                    0 => "It may lose the quorum if one more validator fails.",
+                    0 => span.bad { "It may lose the quorum if one more validator fails." },
                     more => { "It keeps it if any " (count(more, "validator fails", "validators fail")) "." }
                 }
             },
         }
-        table {
+        table.members {
             thead { tr { th { "Validator" } th { "State" } th { "Voting power" } th { "Round trip" } th.extra { "Consensus key" } } }
             tbody {
                 @for validator in validators.validators() {
@@ -71,7 +71,7 @@ fn observers(admissions: &[Observer]) -> Markup {
             @if admissions.is_empty() { " None is admitted." }
         }
         @if !admissions.is_empty() {
-            table {
+            table.members {
                 thead { tr { th { "Observer" } th { "Admitted by" } th { "Since" } th.extra { "Public key" } } }
                 tbody {
                     @for Observer { name, key, member, since, member_left } in admissions {

@@ -64,7 +64,7 @@ fn summary(status: &NodeStatus, height: Height, time_ms: u64) -> Markup {
             div { dt { "Blocks" } dd { (layout::grouped(&height.to_string())) } }
             div { dt { "Last one" } dd { @if height.0 == 0 { "none yet" } @else { (layout::time(time_ms)) } } }
             div { dt { "Voting" } dd { a href="/explorer/federation" { (voting) " of " (all) " validators" } } }
-            div { dt { "May still fail" } dd { (count(status.quorum_margin.max(0), "validator", "validators")) } }
+            div { dt { "May still fail" } dd.bad[status.quorum_margin <= 0] { (count(status.quorum_margin.max(0), "validator", "validators")) } }
         }
         @if let Some(why) = &status.no_quorum_because {
             p.warning role="status" { "No new blocks: " (why) "." }
