@@ -10,6 +10,7 @@ const contents = `
   export { canonical, checkStrict, JsonNumber, parseExact } from './src/json.js'
   export { addressOf, bareKey, SigningKey } from './src/keys.js'
   export { newGrants, open } from './src/opening.js'
+  export { Prepared } from './src/prepared.js'
   export { Protection } from './src/protection.js'
   export { ReaderKeys } from './src/reader-keys.js'
   export { nextPublication } from './src/readers.js'

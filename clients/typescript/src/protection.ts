@@ -78,14 +78,10 @@ export class Protection {
   async apply(prepared: Prepared, salt?: string): Promise<Prepared> {
     const { fields, terms } = prepared
     if (terms.chain && !hasData(fields)) return prepared
-    return new Prepared(canonical(await this.applyToFields(fields, salt, terms.chain ?? this.chain), 'written'))
-  }
-
-  /** The explorer calls it for the transactions that it builds itself. */
-  async applyToFields(fields: Transaction, salt?: string, chain = this.chain): Promise<Transaction> {
-    const added = { chain, salt: hasData(fields) ? (salt ?? randomSalt()) : undefined }
+    const added = { chain: terms.chain ?? this.chain, salt: hasData(fields) ? (salt ?? randomSalt()) : undefined }
     const salted = { ...fields, metadata: withTerms(fields.metadata, added) }
-    return this.readers.size > 0 ? sealFields(salted, this.readers, this.checker) : salted
+    const sealed = this.readers.size > 0 ? await sealFields(salted, this.readers, this.checker) : salted
+    return new Prepared(canonical(sealed, 'written'))
   }
 
   /** Whether it seals a value that is this text, apart from case, punctuation and leading zeros. */

@@ -205,6 +205,14 @@ enum ClientIdentity {
 }
 
 impl ClientIdentity {
+    fn credential(&self) -> Option<Credential> {
+        match self {
+            Self::Anonymous => None,
+            Self::Key(entry) => Some(Credential::Key(entry.name.clone())),
+            Self::Token(bearer) => Some(Credential::Subject(bearer.subject.clone())),
+        }
+    }
+
     fn rights(&self, anonymous_rights: Rights) -> Rights {
         match self {
             Self::Anonymous => anonymous_rights,
@@ -287,11 +295,7 @@ pub(super) async fn charge_further_request(extensions: &Extensions) {
 
 /// The key or token with which a request was admitted.
 pub(super) fn admitted_credential(extensions: &Extensions) -> Option<Credential> {
-    match &extensions.get::<AdmittedClient>()?.identity {
-        ClientIdentity::Anonymous => None,
-        ClientIdentity::Key(entry) => Some(Credential::Key(entry.name.clone())),
-        ClientIdentity::Token(bearer) => Some(Credential::Subject(bearer.subject.clone())),
-    }
+    extensions.get::<AdmittedClient>()?.identity.credential()
 }
 
 /// Identifies the client of a request in the queues of admission and the mempool, where clients take turns: by its key

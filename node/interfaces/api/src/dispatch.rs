@@ -57,6 +57,7 @@ pub(crate) async fn handle_request(State(api): ApiState, request: Request, next:
     let mut request_log = RequestLog::begin(&request, route_label(&request), settings.log);
     let origin = request.headers().get(header::ORIGIN).cloned();
     let is_event_source = event_source::is_event_source(&request);
+    let is_in_session = api.pages.credential(&request).is_some();
     let interface = Interface::from_path(&api, request.uri().path());
     let page_uri = match interface {
         Interface::Page => Some(request.uri().clone()),
@@ -75,6 +76,10 @@ pub(crate) async fn handle_request(State(api): ApiState, request: Request, next:
         response = api.pages.finish(page_uri.path(), response).await;
     }
     let headers = response.headers_mut();
+    if is_in_session {
+        // Otherwise a browser would show the response again after its user has signed out.
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    }
     settings.origins.add_headers(origin.as_ref(), headers);
     headers.entry(HEIGHT).or_insert_with(|| HeaderValue::from(api.query.height().0));
     if let Some(recovery) = last_recovery(&api) {

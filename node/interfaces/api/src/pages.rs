@@ -10,6 +10,7 @@ use axum::{Router, extract::Request, response::Response};
 use crate::{Api, access::AccessSettings};
 
 pub use crate::{
+    access::log::signed_in,
     error::ApiError,
     heights::{last_height_until, newest_searchable_height},
     readable::Readable,

@@ -2,10 +2,12 @@
 
 import { inputsOf, readField, readFields, visible } from './fields.js'
 import { chooseKey, loadedKey } from './key.js'
-import { client, readerKeysIn, storedReaderKeys } from './ledger.js'
+import { client, inWords, readerKeysIn, storedReaderKeys } from './ledger.js'
 import { canonical, changeRecord, checkedUpdate, envelopesOf, open, parseExact, withFields } from './library.min.js'
-import { url } from './payments.js'
+import { deliver } from './payments.js'
+import { keptReaders, pathIn } from './readers.js'
 import { chosenSeal } from './seal.js'
+import { url } from './session.js'
 import { chooseType, chosenType, offerTypes, TEXTS } from './types.js'
 
 const at = (id) => document.getElementById(id)
@@ -24,7 +26,7 @@ const memberOf = (data, name) => Object.hasOwn(data, name) ? data[name] : undefi
 const isWithin = (path, name) => `${path}.`.startsWith(`data.${name}.`)
 
 let readerKeys = storedReaderKeys()
-/** The revision in the form. Its `data` has the opened values, `closed` the paths of the others, `readers` those of both. */
+/** The revision in the form. Its `data` has the opened values, `closed` the paths of the others, and `readers` the `keptReaders` of both. */
 let base
 
 async function readRevision () {
@@ -35,24 +37,15 @@ async function readRevision () {
   const content = { asset: { data: last.data ?? {} }, metadata: null }
   const envelopes = envelopesOf(content)
   const fields = envelopes.size > 0 && readerKeys ? await open(client, last.revision_id, readerKeys) : {}
-  const fieldAt = (path) => fields[last.revision > 1 ? path.replace(/^data/, 'metadata.document') : path]
+  const fieldAt = (path) => fields[pathIn(last, path)]
   const opened = [...envelopes.keys()].filter((path) => fieldAt(path) && !fieldAt(path).error)
   return {
     ...last,
     data: withFields(content, opened, (path) => parseExact(fieldAt(path).text)).asset.data,
     closed: [...envelopes.keys()].filter((path) => !opened.includes(path)),
+    envelopes,
     readers: await keptReaders(last, envelopes)
   }
-}
-
-/** A sealed field stays sealed for its readers, except for those whom the class has named and then removed. */
-async function keptReaders ({ class: { name }, class_version: version }, envelopes) {
-  if (envelopes.size === 0) return new Map()
-  const versions = await Promise.all([client.class(name, { version }), client.class(name)])
-  return new Map(Array.from(envelopes, ([path, { readers }]) => {
-    const [former, current] = versions.map(({ definition }) => (definition.sealed ?? []).filter(({ field }) => `${field}.`.startsWith(`${path}.`)).flatMap((it) => it.readers ?? []))
-    return [path, readers.map((it) => it.reader).filter((key) => !former.includes(key) || current.includes(key))]
-  }))
 }
 
 const isClosed = (revision, name) => revision.closed.some((path) => isWithin(path, name))
@@ -102,12 +95,13 @@ function show (given, revision) {
   // The validators know best what is missing.
   input.required = false
   input.parentElement.querySelector('.sealing-note')?.remove()
-  const readers = new Set([...revision.readers].filter(([path]) => isWithin(path, name)).flatMap(([, keys]) => keys))
+  const readers = (kind) => [...new Set([...revision.readers].filter(([path]) => isWithin(path, name)).flatMap(([, it]) => it[kind]))].join(', ')
+  const doubt = readers('doubtful') && ` No reader has signed the grant for ${readers('doubtful')}: to keep such a key, name it under “Seal fields”.`
   if (isClosed(revision, name)) {
     const removal = make('input', { type: 'checkbox', ariaLabel: `Remove ${visible(name)}` })
-    input.after(make('small', { className: 'sealing-note' }, 'Sealed. Open it, type a new value, or remove it: ', removal))
-  } else if (readers.size > 0) {
-    input.after(make('small', { className: 'sealing-note' }, `It stays sealed for ${[...readers].join(', ')}.`))
+    input.after(make('small', { className: 'sealing-note' }, 'Sealed. Open it, type a new value, or remove it: ', removal, doubt))
+  } else if (readers('kept')) {
+    input.after(make('small', { className: 'sealing-note' }, `It stays sealed for ${readers('kept')}.`, doubt))
   }
 }
 
@@ -147,21 +141,21 @@ function typedData () {
   return Object.fromEntries(data)
 }
 
-function sealOf (data) {
+function sealOf (data, readersByPath) {
   const hasValue = (path) => path.split('.').slice(1).reduce((it, name) => it?.[name], data) !== undefined
   const seal = chosenSeal(at('edit').elements)
-  for (const [path, readers] of base.readers) {
+  for (const [path, { kept }] of readersByPath) {
     // A new value of another shape must not leave the seal behind.
     const [, name] = path.split('.')
     const sealed = !hasValue(path) && base.closed.includes(path) && typeof data[name] !== 'object' ? `data.${name}` : path
-    if (hasValue(sealed)) seal[sealed] = [...seal[sealed] ?? [], ...readers]
+    if (hasValue(sealed)) seal[sealed] = [...seal[sealed] ?? [], ...kept]
   }
   return seal
 }
 
 /** Says what somebody else has changed, and puts the clerk's edits on top of that. She saves again if she agrees. */
-async function showConflict () {
-  const [former, last] = [base, await readRevision()]
+function showConflict (last) {
+  const former = base
   const cell = (revision, name) => isClosed(revision, name) ? '(sealed)' : plain(memberOf(revision.data, name))
   const names = [...new Set([former, last].flatMap((it) => Object.keys(it.data)))]
   const changed = names.filter((name) => exact(memberOf(former.data, name)) !== exact(memberOf(last.data, name)))
@@ -183,6 +177,12 @@ async function showConflict () {
   at('conflict').focus()
 }
 
+const statusLink = (id) => make('a', { href: url(`explorer/transactions/${id}`) }, 'See what becomes of it.')
+
+function waiting (id) {
+  at('edit').querySelector('.outcome').replaceChildren('There is no decision yet. This page sends the same revision again until there is one. ', statusLink(id))
+}
+
 async function save () {
   const key = loadedKey()
   if (!key) throw new Error('Load your key file first.')
@@ -192,7 +192,12 @@ async function save () {
   const { revision } = base
   // The typed data lacks a sealed field only if the clerk has removed it.
   const remove = [...base.readers.keys()]
-  await changeRecord(client, checkedUpdate({ record, revision, data, metadata, remove, seal: sealOf(data) }), [key])
+  // A grant may be newer than the form.
+  const seal = sealOf(data, await keptReaders(base, base.envelopes))
+  await changeRecord(client, checkedUpdate({ record, revision, data, metadata, remove, seal }), [key]).catch((error) => {
+    if (error.name !== 'OutcomeUnknown') throw error
+    return deliver(error.transaction, { waiting }, true)
+  })
   at('conflict').hidden = true
   // The revision is committed, whether or not the next one can be prepared.
   await readRevision().then((last) => {
@@ -213,7 +218,8 @@ async function attempt (action) {
     outcome.replaceChildren(...await action())
   } catch (error) {
     outcome.classList.add('failed')
-    outcome.textContent = error.message.replace(`${client.http.url}: `, '')
+    outcome.textContent = inWords(error)
+    if (error.undecided) outcome.append(' An earlier attempt may have arrived. ', statusLink(error.undecided))
   }
   at('save').disabled = at('class-data').disabled = false
 }
@@ -222,9 +228,12 @@ async function saveOrCompare () {
   try {
     return [`Saved as revision ${await save()}. `, link('See the record.')]
   } catch (error) {
-    if (error.code !== 'REVISION_CONFLICT') throw error
-    await showConflict()
-    throw new Error('Not saved: somebody else has changed the record.')
+    if (!['REVISION_CONFLICT', 'DOUBLE_SPEND', 'NUMBER_TAKEN'].includes(error.code)) throw error
+    const last = await readRevision()
+    if (last.revision === base.revision) throw error
+    showConflict(last)
+    const isOwn = last.signers.includes(loadedKey()?.publicKey)
+    throw new Error(isOwn ? 'Not saved: the record was changed with your key, in another tab or program.' : 'Not saved: somebody else has changed the record.')
   }
 }
 
@@ -233,7 +242,7 @@ async function openSealed () {
   readerKeys = await readerKeysIn(file).finally(() => { at('reader-file').value = '' })
   const last = await readRevision()
   if (last.revision === base.revision) fill(last)
-  else await showConflict()
+  else showConflict(last)
   if (base.closed.length > 0) throw new Error(`This reader file does not open ${visible(base.closed.join(', '))}.`)
   return ['The sealed fields are open.']
 }
@@ -264,6 +273,6 @@ async function start () {
 }
 
 start().catch((error) => {
-  at('unsupported').textContent = error.message
+  at('unsupported').textContent = inWords(error)
   at('unsupported').hidden = false
 })

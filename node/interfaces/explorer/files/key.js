@@ -1,12 +1,12 @@
-// The key file that a person has loaded. It lasts as long as the tab, and is never sent.
+// The key file that a person has loaded. It lasts as long as the tab and the session, and is never sent.
 
 import { SigningKey } from './library.min.js'
+import { forgetLoadedKey, loadedKeyText, loadKeyText } from './session.js'
 
-const STORED = 'cairn-loaded-key'
 const FILE_BYTES_MAX = 1 << 16
 
 export function loadedKey () {
-  const text = sessionStorage.getItem(STORED)
+  const text = loadedKeyText()
   return text ? SigningKey.fromText(text) : undefined
 }
 
@@ -21,14 +21,14 @@ export function chooseKey (changed = () => {}) {
     label.hidden = Boolean(key)
   }
   loaded.querySelector('button').addEventListener('click', () => {
-    sessionStorage.removeItem(STORED)
+    forgetLoadedKey()
     show()
     changed()
   })
   input.addEventListener('change', async () => {
     failure.hidden = true
     try {
-      sessionStorage.setItem(STORED, SigningKey.fromText(await input.files[0].slice(0, FILE_BYTES_MAX).text()).toText())
+      loadKeyText(SigningKey.fromText(await input.files[0].slice(0, FILE_BYTES_MAX).text()).toText())
       show()
       changed()
     } catch (error) {

@@ -39,13 +39,18 @@ chooser.addEventListener('change', async () => {
   chooser.value = ''
 })
 
-for (const field of closed()) {
-  const button = field.querySelector('button')
-  button.hidden = false
-  button.addEventListener('click', () => globalThis.crypto?.subtle
-    ? chooser.click()
-    : fail(field, new Error('browsers decrypt only on pages with HTTPS, or on this computer itself')))
+/** Handles the fields that are new on the page. */
+function offer () {
+  const buttons = Array.from(closed(), (field) => field.querySelector('button')).filter((it) => it.hidden)
+  for (const button of buttons) {
+    button.hidden = false
+    button.addEventListener('click', () => globalThis.crypto?.subtle
+      ? chooser.click()
+      : fail(button.closest('.sealed'), new Error('browsers decrypt only on pages with HTTPS, or on this computer itself')))
+  }
+  const stored = buttons.length > 0 && storedReaderKeys()
+  if (stored) openAll(stored, false)
 }
 
-const stored = storedReaderKeys()
-if (stored) openAll(stored, false)
+offer()
+document.addEventListener('refreshed', offer)

@@ -1,9 +1,9 @@
 // Salt, sealed fields, reader keys and grants, for the page "Try it".
 
 import { addReaderKey, client, storedReaderKeys } from './ledger.js'
-import { newGrants, nextPublication, Protection } from './library.min.js'
+import { bareKey, newGrants, nextPublication, Protection } from './library.min.js'
 import { commit } from './payments.js'
-import { output } from './signing.js'
+import { offerSecret, READER_KEYS } from './session.js'
 
 const listed = (input, separator) => (input?.value ?? '').split(separator).map((it) => it.trim()).filter(Boolean)
 
@@ -14,34 +14,29 @@ export function chosenSeal ({ sealed, readers } = {}) {
   return Object.fromEntries(names.map((name) => [name, keys]))
 }
 
-/** Returns a function that salts an unsigned transaction, and seals what the form and the class name. It fails if the ledger has to be upgraded. */
+/** Returns a function that salts a prepared transaction, and seals what the form and the class name. It fails if the ledger has to be upgraded. */
 export function protection (inputs) {
   const seal = chosenSeal(inputs)
-  return async (transaction) => (await Protection.of(client, transaction, seal)).applyToFields(transaction)
+  return async (prepared) => (await Protection.of(client, prepared.fields, seal)).apply(prepared)
 }
 
 async function state (key, { data, terms }, progress) {
-  const outputs = [await output(key.public, 1n)]
   const metadata = { $cairn: { chain: await client.chainForTerms(), ...terms } }
-  return commit(key, { operation: 'CREATE', asset: { data }, spends: [null], outputs, metadata, protect: protection() }, progress)
+  return commit(key, { data, shares: [{ to: key.publicKey, amount: 1n }], metadata, protect: protection() }, progress)
 }
 
 /** Each call makes a further secret, which is stored before its key is published. */
 export async function publish (key, progress) {
-  return state(key, await nextPublication(client, key.public, addReaderKey()), progress)
+  return state(key, await nextPublication(client, key.publicKey, addReaderKey()), progress)
 }
 
 export async function grant (key, further, progress) {
   const keys = storedReaderKeys()
   if (!keys) throw new Error('Only a reader can add one, and this browser has no reader key.')
-  const grants = await newGrants(client, further, keys, key.public)
+  const grants = await newGrants(client, further, keys, key.publicKey)
   if (grants.length === 0) throw new Error('You have added this reader already.')
-  const reports = await Promise.all(grants.map((grant) => state(key, { data: { grant }, terms: { about: { key: further.to } } }, progress)))
+  const reports = await Promise.all(grants.map((grant) => state(key, { data: { grant }, terms: { about: { key: bareKey(further.to) } } }, progress)))
   return reports.at(-1)
 }
 
-export function offerReaderFile (link) {
-  const keys = storedReaderKeys()
-  link.hidden = !keys
-  if (keys) link.href = URL.createObjectURL(new Blob([keys.toText()], { type: 'text/plain' }))
-}
+export const offerReaderFile = (link) => offerSecret(link, READER_KEYS, storedReaderKeys()?.toText())

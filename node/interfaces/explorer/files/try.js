@@ -2,15 +2,13 @@
 
 import { amountText, inputsOf, readAmount, readFields, readObject } from './fields.js'
 import { chooseKey, loadedKey } from './key.js'
-import { addressOf, canonical, JsonNumber } from './library.min.js'
-import { commit, ownOutputs, pay, read, recipient, request, sum, url } from './payments.js'
+import { inWords } from './ledger.js'
+import { addressOf, canonical, JsonNumber, SigningKey } from './library.min.js'
+import { commit, ownOutputs, pay, read, recipient, request, sum } from './payments.js'
 import { grant, offerReaderFile, protection, publish } from './seal.js'
-import { base58, fromBase64url, output } from './signing.js'
+import { deleteSecret, keepSecret, OWN_KEY, offerSecret, secret, url } from './session.js'
 import { offerTypes } from './types.js'
 
-const STORED = 'cairn-key'
-/** Transactions cannot contain a shorter public key. One key in half a million is shorter. */
-const KEY_CHARACTERS_MIN = 43
 /** Older assets are listed by their ids alone. */
 const NAMED_MAX = 50
 /** The rules of a class that the term `register` repeats. */
@@ -19,29 +17,31 @@ const at = (id) => document.getElementById(id)
 const link = (path, textContent) => Object.assign(document.createElement('a'), { href: url(path), textContent })
 const terms = { $cairn: { chain: at('trial').dataset.chain } }
 
-async function generateKey () {
-  while (true) {
-    const pair = await crypto.subtle.generateKey('Ed25519', true, ['sign', 'verify'])
-    const jwk = await crypto.subtle.exportKey('jwk', pair.privateKey)
-    if (base58(fromBase64url(jwk.x)).length >= KEY_CHARACTERS_MIN) return jwk
-  }
+/** The key that this browser has made. */
+function ownKey () {
+  if (!secret(OWN_KEY)) keepSecret(OWN_KEY, SigningKey.generate().toText())
+  const text = secret(OWN_KEY)
+  if (!text.startsWith('{')) return SigningKey.fromText(text)
+  // Earlier releases have stored a JSON Web Key.
+  const seed = atob(JSON.parse(text).d.replaceAll('-', '+').replaceAll('_', '/'))
+  return new SigningKey(Uint8Array.from(seed, (letter) => letter.charCodeAt(0)))
 }
 
-async function loadKey () {
-  const loaded = loadedKey()
-  if (loaded) return { public: loaded.publicKey, sign: (message) => loaded.sign(message) }
-  if (!localStorage.getItem(STORED)) {
-    const { d, x } = await generateKey()
-    // Another tab may have made one meanwhile.
-    if (!localStorage.getItem(STORED)) localStorage.setItem(STORED, JSON.stringify({ d, x }))
-  }
-  const kept = JSON.parse(localStorage.getItem(STORED))
-  const jwk = { kty: 'OKP', crv: 'Ed25519', ...kept }
-  const secret = await crypto.subtle.importKey('jwk', jwk, 'Ed25519', false, ['sign'])
-  return {
-    public: base58(fromBase64url(kept.x)),
-    sign: (message) => crypto.subtle.sign('Ed25519', secret, message),
-    file: `# Made in a browser. Public key: ${base58(fromBase64url(kept.x))}\n${base58(fromBase64url(kept.d))}\n`
+/** The values of the inputs for a class's fields, with those of the JSON below them. */
+function typedData (json) {
+  const named = readFields(at('class-data'))
+  const further = json && (json.value.trim() || json.required) ? readObject(json.value) : {}
+  const twice = Object.keys(named).find((name) => Object.hasOwn(further, name))
+  if (twice) throw new Error(`${twice}: Give it either in its own input or in the JSON.`)
+  return { ...named, ...further }
+}
+
+function noteSealedFields ({ sealed = [] }) {
+  for (const part of ['data', 'metadata']) {
+    for (const input of inputsOf(at(`class-${part}`))) {
+      const paths = sealed.map((it) => it.field).filter((path) => `${path}.`.startsWith(`${part}.${input.dataset.field}.`))
+      if (paths.length > 0) input.after(Object.assign(document.createElement('small'), { textContent: `The class seals ${paths.join(', ')}.` }))
+    }
   }
 }
 
@@ -76,7 +76,7 @@ async function creationMetadata (definition, key, data) {
   // A later version may have made this key an issuer.
   const current = (await request(`api/v2/classes/${definition.name}`)).json?.definition ?? definition
   const { name, version, unique, issuers, records } = current
-  at('not-issuer').hidden = issuers.includes(key.public)
+  at('not-issuer').hidden = issuers.includes(key.publicKey)
   const reference = { name, version, ...unique?.length ? { unique } : {} }
   const repeated = REPEATED.filter((it) => current[it]).map((it) => [it, current[it]])
   const register = { ...repeated.length ? { register: Object.fromEntries(repeated) } : {}, ...records && unique?.length ? await claimsOf(current, data) : {} }
@@ -134,7 +134,7 @@ function handle (form, key, send) {
       outcome.replaceChildren(`Committed in block ${report.height ?? report.as_of}. `, asset ? link(`explorer/assets/${asset}`, 'See the asset.') : link(`explorer/transactions/${report.id}`, 'See the statement.'))
     } catch (error) {
       outcome.classList.add('failed')
-      outcome.textContent = error instanceof SyntaxError ? `The data is not JSON: ${error.message}` : error.message
+      outcome.textContent = error instanceof SyntaxError ? `The data is not JSON: ${error.message}` : inWords(error)
       if (error.undecided) outcome.append(' An earlier attempt may have arrived, and sending again makes another transaction. ', status(error.undecided))
     }
     button.disabled = false
@@ -146,7 +146,7 @@ function handleReader (key) {
   offer()
   handle(at('publish'), key, async (_, progress) => {
     // This browser would keep the secret after it has forgotten the key.
-    if (!key.file) throw new Error('For a key from a file, run `cairn reader publish`: this browser may not be yours alone.')
+    if (loadedKey()) throw new Error('For a key from a file, run `cairn reader publish`: this browser may not be yours alone.')
     return [await publish(key, progress).finally(offer)]
   })
   handle(at('grant'), key, async ({ transaction, to }, progress) => {
@@ -156,22 +156,23 @@ function handleReader (key) {
 
 async function start () {
   if (!globalThis.crypto?.subtle) throw new Error('Browsers sign only on pages with HTTPS, or on this computer itself.')
-  const key = await loadKey().catch(() => { throw new Error('This browser cannot make Ed25519 keys: a newer one can.') })
-  at('public-key').textContent = key.public
-  at('address').textContent = addressOf(key.public)
-  at('own-assets').href = url(`explorer/keys/${key.public}`)
+  const key = loadedKey() ?? ownKey()
+  at('public-key').textContent = key.publicKey
+  at('address').textContent = addressOf(key.publicKey)
+  at('own-assets').href = url(`explorer/keys/${key.publicKey}`)
   chooseKey(() => location.reload())
-  at('download').hidden = at('forget').hidden = !key.file
-  at('download').href = URL.createObjectURL(new Blob([key.file], { type: 'text/plain' }))
+  at('forget').hidden = Boolean(loadedKey())
+  offerSecret(at('download'), OWN_KEY, !loadedKey() && key.toText())
   at('forget').addEventListener('click', () => {
     if (!confirm('Only the downloaded key can spend what this one owns. Make another key?')) return
-    localStorage.removeItem(STORED)
+    deleteSecret(OWN_KEY)
     location.reload()
   })
   const definition = at('class-data') && JSON.parse(at('class-data').dataset.class)
   if (definition) {
-    at('not-issuer').querySelector('span').textContent = addressOf(key.public)
-    at('not-issuer').hidden = definition.issuers.includes(key.public)
+    noteSealedFields(definition)
+    at('not-issuer').querySelector('span').textContent = addressOf(key.publicKey)
+    at('not-issuer').hidden = definition.issuers.includes(key.publicKey)
   }
   for (const input of inputsOf(at('create'))) offerTypes(input)
   // The form is that of the class in the address, so it must not be sent below another choice.
@@ -179,12 +180,10 @@ async function start () {
   const shown = definition?.name ?? ''
   choice?.addEventListener('change', () => { at('create').hidden = choice.value !== shown })
   handle(at('create'), key, async ({ data, amount, sealed, readers }, progress) => {
-    const content = data ? readObject(data.value) : readFields(at('class-data'))
+    const content = typedData(data)
     const report = await commit(key, {
-      operation: 'CREATE',
-      asset: { data: content },
-      spends: [null],
-      outputs: [await output(key.public, readAmount(amount.value, definition?.decimals))],
+      data: content,
+      shares: [{ to: key.publicKey, amount: readAmount(amount.value, definition?.decimals) }],
       metadata: await creationMetadata(definition, key, content),
       protect: protection({ sealed, readers })
     }, progress)
@@ -205,6 +204,6 @@ async function start () {
 }
 
 start().catch((error) => {
-  at('unsupported').textContent = error.message
+  at('unsupported').textContent = inWords(error)
   at('unsupported').hidden = false
 })

@@ -56,7 +56,7 @@ pub(super) fn key_chooser() -> Markup {
             p.whole #loaded-key hidden { span { "You sign as " code {} } button type="button" { "Forget the key" } }
             label {
                 "Load your key file" input type="file";
-                small { "It stays in this tab. The script that reads it comes from this server, so load it only if you trust its operator." }
+                small { "It stays in this tab until you sign out. The script that reads it comes from this server, so load it only if you trust its operator." }
             }
             p.outcome.failed role="alert" hidden {}
         }

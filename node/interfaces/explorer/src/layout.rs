@@ -18,6 +18,7 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &
     let chain = api.query.genesis().name();
     let status = api.status.borrow();
     let access = api.settings.access.settings();
+    let person = cairn_api::pages::signed_in().map(|it| it.to_string());
     let has_keys = access.keys.is_some() || access.oidc.is_some();
     html! {
         (DOCTYPE)
@@ -29,9 +30,9 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &
                 title { (title) " · " (chain) }
                 link rel="icon" href="/explorer/files/icon.svg";
                 link rel="stylesheet" href="/explorer/files/style.css";
-                script src="/explorer/files/script.js" defer {}
+                script type="module" src="/explorer/files/script.js" {}
             }
-            body {
+            body data-person=[person.as_ref()] {
                 a.skip href="#content" { "Skip to content" }
                 header {
                     a.chain href="/explorer" { img src="/explorer/files/icon.svg" alt="" width="22" height="22"; (chain) }
@@ -48,7 +49,7 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &
                         @if !status.ledger_links.is_empty() { a href="/explorer/links" { "Links" } }
                         a href="/explorer/verify" { "Verify" }
                         @if access.explorer_try { a href="/explorer/try" { "Try" } }
-                        @if has_keys { a href="/explorer/sign-in" { "Sign in" } }
+                        @if person.is_some() { (super::session::sign_out()) } @else if has_keys { a href="/explorer/sign-in" { "Sign in" } }
                         a href="/api/v2/docs/" { "API" }
                     }
                 }

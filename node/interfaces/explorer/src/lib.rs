@@ -1,6 +1,6 @@
 //! `/explorer`: pages with which people look at the ledger in a browser.
 //!
-//! The server makes plain HTML. Scripts keep the first page current, open sealed fields, and sign transactions (`trial`).
+//! The server makes plain HTML. Scripts keep pages current, end them with their session, open sealed fields, and sign transactions (`trial`).
 //!
 //! | modules | job |
 //! |---|---|
@@ -97,7 +97,9 @@ const FILES: &[(&str, &str, &str)] = &[
     ("fields.js", "text/javascript; charset=utf-8", include_str!("../files/fields.js")),
     ("types.js", "text/javascript; charset=utf-8", include_str!("../files/types.js")),
     ("payments.js", "text/javascript; charset=utf-8", include_str!("../files/payments.js")),
-    ("signing.js", "text/javascript; charset=utf-8", include_str!("../files/signing.js")),
+    ("current.js", "text/javascript; charset=utf-8", include_str!("../files/current.js")),
+    ("session.js", "text/javascript; charset=utf-8", include_str!("../files/session.js")),
+    ("readers.js", "text/javascript; charset=utf-8", include_str!("../files/readers.js")),
     ("ledger.js", "text/javascript; charset=utf-8", include_str!("../files/ledger.js")),
     ("open.js", "text/javascript; charset=utf-8", include_str!("../files/open.js")),
     ("seal.js", "text/javascript; charset=utf-8", include_str!("../files/seal.js")),
@@ -146,7 +148,7 @@ fn is_page(path: &str) -> bool {
 fn takes_session(method: &Method, path: &str) -> bool {
     let reads = method == Method::GET || method == Method::HEAD;
     is_page(path) && !is_public(path)
-        || reads && path.starts_with("/api/v2/")
+        || reads && (path.starts_with("/api/v2/") || path == "/explorer/sign-in")
         || path == "/api/v2/claims"
 }
 
@@ -264,7 +266,7 @@ fn html(status: StatusCode, text: impl Into<Body>, policy: HeaderValue) -> Respo
         (header::CONTENT_SECURITY_POLICY, policy),
         (header::REFERRER_POLICY, HeaderValue::from_static("same-origin")),
         (HeaderName::from_static("x-content-type-options"), HeaderValue::from_static("nosniff")),
-        (header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache")),
+        (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
     ];
     (status, headers, text.into()).into_response()
 }
@@ -276,7 +278,7 @@ fn csv_file(name: &str, height: Height, text: String) -> Response {
         (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
         (header::CONTENT_DISPOSITION, &disposition),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (header::CACHE_CONTROL, "private, no-cache"),
+        (header::CACHE_CONTROL, "no-store"),
     ];
     with_height(height, (headers, text).into_response())
 }

@@ -76,8 +76,23 @@ pub(super) fn inputs(class: &ClassVersion, rules: &RegisterRules, part: &str) ->
     let definition = parsed(class.definition.get());
     let outline = outlined(definition.get(part).unwrap_or(&Value::Null));
     let outline = parsed(&outline);
-    let fields = fields(&outline, &demanded(&definition, rules, part));
+    let mut named = demanded(&definition, rules, part);
+    let sealed = definition.get("sealed").and_then(Value::as_array).unwrap_or_default();
+    named.extend(sealed.iter().filter_map(|it| {
+        let mut names = it.get("field")?.as_str()?.split('.');
+        let is_in_part = names.next() == part.strip_suffix("_schema");
+        Some((names.next().filter(|_| is_in_part)?, false))
+    }));
+    let fields = fields(&outline, &named);
     (!fields.is_empty()).then(|| html! { @for field in &fields { (field.input()) } })
+}
+
+/// Whether the data may have fields for which [`inputs`] has none.
+pub(super) fn allows_further_fields(class: &ClassVersion) -> bool {
+    let definition = parsed(class.definition.get());
+    let Some(schema) = definition.get("data_schema") else { return true };
+    !matches!(schema.get("additionalProperties"), Some(Value::Bool(false)))
+        || schema.get("patternProperties").is_some()
 }
 
 /// The fields of the data that have one of a few values. They tend to say what state a record is in.

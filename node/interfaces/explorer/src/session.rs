@@ -1,5 +1,7 @@
 //! Signs people in where the API needs a key or token. A cookie keeps it. It counts for these pages, and for
 //! reads of API v2, to which they link. Browsers do not send it with requests from other pages.
+//!
+//! A further cookie names the session. `session.js` reads it, and ends every page and key of an earlier one.
 
 use axum::{
     extract::{Request, State},
@@ -8,9 +10,9 @@ use axum::{
 };
 use cairn_api::{
     Api, ApiState,
-    pages::{ApiError, QueryParameters, origin},
+    pages::{ApiError, QueryParameters, origin, signed_in},
 };
-use cairn_base::text::bare;
+use cairn_base::{clock, text::bare};
 use maud::{Markup, html};
 
 use crate::{
@@ -22,8 +24,14 @@ use crate::{
 /// The cookies with the beginning and the rest of a key or token.
 const COOKIES: [&str; 2] = ["cairn_explorer", "cairn_explorer_rest"];
 
+/// The cookie that gets a random value whenever somebody signs in or out. It gives no rights.
+const SESSION: &str = "cairn_session";
+
+/// How the script begins that value when somebody signs out, so that this also works without an answer of the server.
+const SIGNED_OUT: &str = "out-";
+
 /// Maximum bytes of a cookie's value. Browsers drop cookies of more than 4,096 bytes, and proxies reject header
-/// lines of more than 8 KiB, so there is no third cookie.
+/// lines of more than 8 KiB, so there is no third part.
 const COOKIE_BYTES_MAX: usize = 4000;
 
 /// Largest form, in bytes. Tokens may have some kilobytes.
@@ -31,7 +39,8 @@ const FORM_BYTES_MAX: usize = 16 * 1024;
 
 /// The key or token of a person who has signed in.
 pub(crate) fn credential(request: &Request) -> Option<String> {
-    if !takes_session(request.method(), request.uri().path()) {
+    let has_ended = cookie(request.headers(), SESSION).is_some_and(|it| it.starts_with(SIGNED_OUT));
+    if has_ended || !takes_session(request.method(), request.uri().path()) {
         return None;
     }
     let [first, rest] = COOKIES.map(|name| cookie(request.headers(), name).unwrap_or_default());
@@ -54,24 +63,33 @@ pub(super) fn form(was_rejected: bool) -> Markup {
             label { "API key or token" input name="credential" type="password" autocomplete="current-password" required; }
             button { "Sign in" }
         }
+        @if was_rejected { (sign_out()) }
+    }
+}
+
+/// The button with which a person signs out.
+pub(super) fn sign_out() -> Markup {
+    html! {
+        form.sign-out method="post" action="/explorer/sign-in" {
+            input type="hidden" name="credential" value="";
+            button { "Sign out" }
+        }
     }
 }
 
 pub(super) async fn page(State(api): ApiState) -> Response {
     let content = html! {
         h1 { "Sign in" }
+        @if let Some(person) = signed_in() { p { "You are signed in as " code { (person) } "." } }
         (form(false))
-        form #sign-out method="post" action="/explorer/sign-in" {
-            input type="hidden" name="credential" value="";
-            button { "Sign out" }
-        }
+        (sign_out())
     };
     respond(&api, Ok(Page::new("Sign in", api.query.height(), content)))
 }
 
 pub(super) async fn sign_in(State(api): ApiState, request: Request) -> Response {
     let from = Referrer::of(request.headers());
-    let attributes = attributes(&api, &request, from.as_ref());
+    let (path, limits) = attributes(&api, &request, from.as_ref());
     let had_rest = cookie(request.headers(), COOKIES[1]).is_some();
     let credential = match accepted(&api, request).await {
         Ok(credential) => credential,
@@ -80,24 +98,25 @@ pub(super) async fn sign_in(State(api): ApiState, request: Request) -> Response 
     let (first, rest) = credential.split_at(credential.len().min(COOKIE_BYTES_MAX));
     let used = if had_rest || !rest.is_empty() { 2 } else { 1 };
     let cookies = COOKIES.into_iter().zip([first, rest]).take(used);
-    let cookies =
-        cookies.map(|(name, it)| (header::SET_COOKIE, format!("{name}={it}; {attributes}")));
-    // Returns to the page that asked for the key, or to the first one.
-    let back = from.map(|from| from.page).filter(|page| !is_public(page));
+    let cookies = cookies.map(|(name, it)| format!("{name}={it}; {path}; HttpOnly; {limits}"));
+    let session = format!("{SESSION}={}; {path}; {limits}", hex::encode(clock::random::<8>()));
+    let cookies = cookies.chain([session]).map(|it| (header::SET_COOKIE, it));
+    // Returns to the page that asked for the key, or to the first one. The next person must not see the last address.
+    let back = from.map(|from| from.page).filter(|page| !is_public(page) && !credential.is_empty());
     let back = [(header::LOCATION, back.unwrap_or_else(|| PATH.to_owned()))];
     (StatusCode::SEE_OTHER, AppendHeaders(cookies), back).into_response()
 }
 
 /// The attributes of the cookies. They keep the key from other applications of the host if this server has a
 /// prefix, and from connections without TLS if the browser uses it.
-fn attributes(api: &Api, request: &Request, from: Option<&Referrer>) -> String {
+fn attributes(api: &Api, request: &Request, from: Option<&Referrer>) -> (String, String) {
     let prefix = from.map(|from| from.prefix.as_str()).or(prefix::forwarded(request.headers()));
     let is_https = |origin: &str| origin.starts_with("https:");
     let is_secure = api.settings.tls
         || is_https(&origin(&api.settings, request))
         || from.is_some_and(|from| is_https(&from.origin));
     let secure = if is_secure { "; Secure" } else { "" };
-    format!("Path={}/; HttpOnly; SameSite=Strict{secure}", prefix.unwrap_or_default())
+    (format!("Path={}/", prefix.unwrap_or_default()), format!("SameSite=Strict{secure}"))
 }
 
 async fn accepted(api: &Api, request: Request) -> Result<String, ApiError> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState,
-    pages::{ApiError, QueryParameters},
+    pages::{ApiError, QueryParameters, signed_in},
     reads::catalog::class_at,
 };
 use maud::{Markup, html};
@@ -42,6 +42,7 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
         p {
             "Make a key, create an asset and transfer it. The private key stays in this browser, which signs "
             "exactly what is shown here."
+            @if signed_in().is_some() { " Signing out deletes the keys that this page has made, so download them." }
         }
         noscript { p.warning { "Signing needs JavaScript. All other pages work without it." } }
         script type="module" src="/explorer/files/try.js" {}
@@ -101,7 +102,7 @@ pub(super) fn sealing() -> Markup {
             summary { "Seal fields" }
             label { "Fields, separated by commas" input name="sealed" spellcheck="false" autocomplete="off"; }
             label {
-                "Readers, by their public keys" input name="readers" spellcheck="false" autocomplete="off";
+                "Readers, by their addresses or public keys" input name="readers" spellcheck="false" autocomplete="off";
                 small { "Name your own too, to open the fields yourself. A class can add fields and readers." }
             }
         }
@@ -126,7 +127,7 @@ fn reading() -> Markup {
                 form #grant {
                     label { "Id of the transaction" input name="transaction" required spellcheck="false" autocomplete="off"; }
                     label {
-                        "Public key of the further reader" input name="to" required spellcheck="false" autocomplete="off";
+                        "Address or public key of the further reader" input name="to" required spellcheck="false" autocomplete="off";
                         small { "It gets all fields that you can open. This cannot be taken back." }
                     }
                     button { "Sign and send" }
@@ -162,7 +163,7 @@ fn choice(reader: &Reader, chosen: Option<&str>) -> Result<Markup, ApiError> {
 }
 
 fn fields(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
-    let free = html! { label { "Data, as JSON" textarea name="data" rows="4" spellcheck="false" { (EXAMPLE) } } };
+    let free = html! { label { "Data, as JSON" textarea name="data" rows="4" required spellcheck="false" { (EXAMPLE) } } };
     let Some(name) = class else {
         return Ok(html! {
             @if reader.query().policy()?.policy.classes_only { p.notice { "This federation refuses new assets without a class. Choose one." } }
@@ -176,7 +177,13 @@ fn fields(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
             "Your key is no issuer of " (layout::class(name)) ", so the validators will refuse the asset. An administrator of the class can add it: "
             code { "cairn class update " (name) " --add-issuer " span {} }
         }
-        fieldset #class-data data-class=(version.definition.get()) data-usual-types=(Sample::of(reader, name, None)?.types()) { legend { "Data" } (schema::inputs(&version, &rules, "data_schema").unwrap_or(free)) }
+        fieldset #class-data data-class=(version.definition.get()) data-usual-types=(Sample::of(reader, name, None)?.types()) {
+            legend { "Data" }
+            @if let Some(inputs) = schema::inputs(&version, &rules, "data_schema") {
+                (inputs)
+                @if schema::allows_further_fields(&version) { label { "Anything else, as JSON" textarea name="data" rows="2" spellcheck="false" {} } }
+            } @else { (free) }
+        }
         @if let Some(inputs) = schema::inputs(&version, &rules, "metadata_schema") { fieldset #class-metadata { legend { "Metadata" } (inputs) } }
     })
 }

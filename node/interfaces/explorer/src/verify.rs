@@ -46,6 +46,12 @@ fn shown(api: &Api, receipt: Option<&str>) -> Response {
     let nonce = hex::encode(clock::random::<16>());
     let mut page = PAGE.replacen(SCRIPT, &format!("{SCRIPT} nonce=\"{nonce}\""), 1);
     page = page.replacen("<main>", "<nav><a href=\"/explorer\">The ledger</a></nav>\n<main>", 1);
+    // A receipt of the ledger ends with the session, like any other page.
+    let session =
+        format!("{SCRIPT} nonce=\"{nonce}\" src=\"/explorer/files/session.js\"></script>\n");
+    if receipt.is_some() {
+        page = page.replacen(BEFORE, &format!("{session}{BEFORE}"), 1);
+    }
     let recoveries: Vec<_> =
         api.query.history().tip().recoveries().iter().map(ToString::to_string).collect();
     let known =

@@ -23,7 +23,10 @@ use cairn_ledger::ids::Height;
 use cairn_telemetry::{metrics::Metrics, traces::TransactionTrace};
 
 use super::{ClientIdentity, tokens::Bearer};
-use crate::body_observer::{BodyObserver, observe_body};
+use crate::{
+    body_observer::{BodyObserver, observe_body},
+    guard::Credential,
+};
 
 /// The header with the request's id, in requests and responses.
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -48,6 +51,7 @@ pub(crate) struct RequestContext {
     /// The highest block that decided one of its transactions; 0 if there is none.
     decided_height: AtomicU64,
     trace: OnceLock<Arc<TransactionTrace>>,
+    credential: OnceLock<Credential>,
 }
 
 impl RequestContext {
@@ -59,6 +63,7 @@ impl RequestContext {
             transactions: AtomicUsize::new(0),
             decided_height: AtomicU64::new(0),
             trace: OnceLock::new(),
+            credential: OnceLock::new(),
         })
     }
 
@@ -98,6 +103,11 @@ pub(crate) fn current_context() -> Arc<RequestContext> {
 /// The id of the request that this task answers. Outside of a request, it is a new id.
 pub(crate) fn request_id() -> Arc<str> {
     CURRENT_CONTEXT.try_with(|context| context.id()).unwrap_or_else(|_| new_id())
+}
+
+/// The valid key or token of the request that this task answers.
+pub fn signed_in() -> Option<Credential> {
+    CURRENT_CONTEXT.try_with(|context| context.credential.get().cloned()).ok().flatten()
 }
 
 /// Runs a future with `context` as the current context.
@@ -162,6 +172,9 @@ impl RequestLog {
     }
 
     pub(super) fn set_client(&mut self, identity: &ClientIdentity) {
+        if let Some(credential) = identity.credential() {
+            let _ = self.context.credential.set(credential);
+        }
         self.credential_name = match identity {
             ClientIdentity::Anonymous => String::new(),
             ClientIdentity::Key(entry) => entry.name.clone(),

@@ -85,6 +85,7 @@ async fn a_token_fits_into_cookies_or_is_rejected() {
         let token: String = ('a'..='w').cycle().take(bytes).collect();
         let reply = sign_in(&world, &[], &token).await;
         let set = reply.headers.get_all("set-cookie").iter().map(|it| it.to_str().unwrap());
+        let set = set.filter(|cookie| cookie.starts_with("cairn_explorer"));
         let set: Vec<_> = set.inspect(|cookie| assert!(cookie.len() <= 4096)).collect();
         assert_eq!((set.len(), reply.text.contains("too long")), (cookies, cookies == 0));
         let sent: Vec<_> = set.iter().map(|cookie| cookie.split(';').next().unwrap()).collect();
@@ -93,7 +94,7 @@ async fn a_token_fits_into_cookies_or_is_rejected() {
         assert_eq!(read, (cookies > 0).then_some(token));
     }
     let signed_out = sign_in(&world, &[("cookie", "cairn_explorer_rest=b")], "").await;
-    assert_eq!(signed_out.headers.get_all("set-cookie").iter().count(), 2);
+    assert_eq!(signed_out.headers.get_all("set-cookie").iter().count(), 3);
 }
 
 #[tokio::test]
