@@ -324,6 +324,14 @@ fn of_terms(error: &TermsError) -> Rejection {
             );
             return Rejection::own(SIGNER_FAILED, why);
         }
+        TermsError::MayBePaid(id) => {
+            let why = format!(
+                "transaction {id} has paid this recipient this amount with a sealed field, which may be this idempotency \
+                 key, and this gateway lacks a former key to tell: give it all `later_secret_files` and `successors`. If \
+                 this is another payment, seal that field too"
+            );
+            return Rejection::own(SIGNER_FAILED, why);
+        }
         TermsError::NotTakeable(_) | TermsError::NothingHeldAlone(..) => {
             return Rejection::own(INSUFFICIENT_FUNDS, error).in_field("amount");
         }

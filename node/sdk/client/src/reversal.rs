@@ -5,10 +5,12 @@
 //! left has the term `reverses`. Only their transactions show what these have paid, so a client subtracts that from the
 //! limit in its term.
 
-use std::{collections::BTreeSet, fmt::Display};
+use std::{collections::BTreeSet, fmt::Display, sync::Arc};
 
 use cairn_api_types::registers::{Refunds, Standing};
+use cairn_base::clock;
 use cairn_ledger::{
+    class::Receivers,
     idempotency::IdempotencyKey,
     json::Value,
     refund::{Refund, received_in},
@@ -23,6 +25,7 @@ use crate::{
     sending::checked_metadata,
     terms::{text_of, value_of},
     transfer::output_of,
+    writes::{Change, Step, WriteRequest},
 };
 
 /// The member of a reversal's metadata that has the id of the payment.
@@ -132,7 +135,7 @@ impl Repaid {
 impl Client {
     /// Pays back a payment, or a claimed escrow, with the key of its receiver or the keys of an authority that may
     /// reassign. The new transaction names the payment. If either has reversed it already, the call returns that one.
-    /// After refunds of parts it pays the rest.
+    /// After refunds of parts it pays the rest. If the class gives shares only to keys that sign, add the payer's key.
     ///
     /// # Errors
     /// [`TermsError::NotReversible`], and those of [`Client::transfer`] if the receiver has spent the shares.
@@ -189,7 +192,19 @@ impl Client {
         if let Some(receiver) = keys.iter().find(|it| it.public() == receiver) {
             let transfer = self.repayment(reversal, debt, repaid, repaid.left)?;
             let transfer = transfer.idempotency_key(reversal.numbered_name(repaid.next));
-            return self.transfer_here(&[transfer], &[*receiver]).remove(0);
+            let payers = share.condition.keys();
+            let must_sign = |key: &&&SigningKey| {
+                standing.rules.receivers == Receivers::Signing && payers.contains(&key.public())
+            };
+            let mut steps = Vec::from_iter(keys.iter().filter(must_sign).map(|payer| {
+                Step::new(Change::Create(reversal.statement(asset)), distinct(payer))
+            }));
+            if steps.is_empty() {
+                return self.transfer_here(&[transfer], &[*receiver]).remove(0);
+            }
+            steps.push(Step::new(Change::Transfer(transfer), distinct(receiver)));
+            let mut sent = self.write(WriteRequest::new(steps, None))?;
+            return Ok(sent.pop().expect("each step has a transaction"));
         }
         let authority = standing.authority.clone().unwrap_or_default().keys;
         if !keys.iter().any(|it| authority.contains(&it.public())) {
@@ -351,6 +366,11 @@ fn plain_payer(payment: &Parsed) -> Option<Condition> {
     let signer = Condition::Ed25519(key);
     let is_plain = outputs[0].condition != signer && (inputs.len() > 1 || outputs.len() > 1);
     (is_plain && inputs[0].fulfils == signer.fingerprint()).then_some(signer)
+}
+
+/// A copy of a key for a step.
+fn distinct(key: &SigningKey) -> Arc<SigningKey> {
+    Arc::new(key.with_entropy(clock::random()))
 }
 
 fn refund_in(transaction: &Parsed) -> Option<Refund> {

@@ -225,6 +225,13 @@ impl Protection {
         })
     }
 
+    /// Whether it seals, in this metadata, each field that another transaction has sealed.
+    pub(crate) fn seals_as_much(&self, metadata: &str, other: &[u8]) -> bool {
+        let own = free_form("null", metadata);
+        let theirs = Sealed::read(other).open(&crate::ReaderKeys::default(), &[]);
+        theirs.iter().all(|it| self.fields.contains_key(&it.path) && has_field(&own, &it.path))
+    }
+
     /// The protection of a revision, which has the data of its record in the metadata, and always needs salt.
     pub(crate) fn of_revision(self) -> Self {
         let moved = |path: String| {

@@ -7,6 +7,7 @@
 
 pub(crate) mod attempt;
 mod calls;
+mod lookalike;
 pub(crate) mod merger;
 pub(crate) mod payer;
 pub(crate) mod payment;
@@ -47,6 +48,8 @@ pub struct Transfer {
     /// The payment that it pays back. Without `repays` it is the term `reverses`.
     pub(crate) reverses: Option<TransactionId>,
     pub(crate) repays: Option<cairn_ledger::refund::Refund>,
+    /// See [`Self::reviewed`].
+    is_reviewed: bool,
     wait: Wait,
 }
 
@@ -67,6 +70,7 @@ impl Transfer {
             former_requests: Vec::new(),
             reverses: None,
             repays: None,
+            is_reviewed: false,
             wait: Wait::Committed,
         }
     }

@@ -190,6 +190,7 @@ impl Client {
     /// Also returns whether the payment can queue.
     fn lone_payment(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<(Payment, bool)> {
         let payment = Payment::by(transfer, self, keys)?;
+        payment.check_lookalikes(self, keys.first().copied())?;
         if !transfer.can_queue() {
             return Ok((payment, false));
         }

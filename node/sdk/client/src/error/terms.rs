@@ -261,6 +261,11 @@ pub enum TermsError {
         crate::AttachedBy::RECEIPTS_MAX
     )]
     TooManyAttachments,
+    /// This transaction may have the payment's idempotency key in a form that only the key of its signer computes.
+    #[error(
+        "transaction {0} has paid this recipient this amount with a sealed field, which may be this idempotency key. Only the key that signed it can tell: pay with that key, or with a successor that has it as a former key. If this is another payment, seal that field too, or leave out the idempotency key; nothing was sent"
+    )]
+    MayBePaid(TransactionId),
 }
 
 impl From<TermsError> for Error {

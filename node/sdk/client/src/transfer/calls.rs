@@ -67,7 +67,9 @@ impl Client {
                 is_committed: true,
             });
         }
-        Payer::new(self, keys, &mut Payment::by(transfer, self, keys)?).sign_only()
+        let mut payment = Payment::by(transfer, self, keys)?;
+        payment.check_lookalikes(self, keys.first().copied())?;
+        Payer::new(self, keys, &mut payment).sign_only()
     }
 }
 

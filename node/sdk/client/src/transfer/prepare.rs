@@ -22,6 +22,7 @@ impl Client {
     /// # Errors
     /// [`PaymentError::OwnersAmbiguous`] if it is not known which owner gives how much.
     /// [`crate::SealingError::KeyNeedsSecret`] if it seals the text of its idempotency key.
+    /// [`crate::TermsError::MayBePaid`] if an earlier payment may have done so.
     pub fn prepare_transfer(&self, transfer: &Transfer, owners: &[PublicKey]) -> Result<Prepared> {
         self.prepare_alone(transfer, owners, None)
     }
@@ -49,12 +50,12 @@ impl Client {
             keys_of(owners[0], &transfer.key_forms(self, payer)),
         )?;
         payment.make_distinct()?;
-        self.prepare_payment(&payment)
+        self.prepare_payment(&payment, payer)
     }
 
     /// The same for a member of a group, which its deadline or its salt makes distinct.
     pub(crate) fn prepare_member(&self, transfer: &Transfer, owner: PublicKey) -> Result<Prepared> {
-        self.prepare_payment(&Payment::of(transfer, self, &[owner], None)?)
+        self.prepare_payment(&Payment::of(transfer, self, &[owner], None)?, None)
     }
 
     /// The same with the owner's private key.
@@ -63,13 +64,15 @@ impl Client {
         transfer: &Transfer,
         owner: &SigningKey,
     ) -> Result<Prepared> {
-        self.prepare_payment(&Payment::of(transfer, self, &[owner.public()], Some(owner))?)
+        let payment = Payment::of(transfer, self, &[owner.public()], Some(owner))?;
+        self.prepare_payment(&payment, Some(owner))
     }
 
-    fn prepare_payment(&self, payment: &Payment) -> Result<Prepared> {
+    fn prepare_payment(&self, payment: &Payment, payer: Option<&SigningKey>) -> Result<Prepared> {
         if let Some(earlier) = payment.earlier(self, Height(0), None)? {
             return Err(PaymentError::AlreadyCommitted(earlier.transaction.id()).into());
         }
+        payment.check_lookalikes(self, payer)?;
         let spent = payment.inputs(self, true, &[])?;
         let prepared = payment.prepare(&spent, false)?;
         self.note_taken(spent.iter().map(|it| it.spend.output));
@@ -117,6 +120,7 @@ impl Transfer {
     ) -> Result<Option<Template<'_>>> {
         let forms = keys_of(payer.public(), &self.key_forms(client, Some(payer)));
         let mut payment = Payment::of(self, client, &[payer.public()], Some(payer))?;
+        payment.check_lookalikes(client, Some(payer))?;
         for other in payment.other_keys.clone() {
             let Some(earlier) = Earlier::find(client, &other, Height(0))? else { continue };
             // The outbox compares it with the entry that has the plain form, or that of a former key.

@@ -142,6 +142,9 @@ impl QueuedRequest {
             let mut transfer = transfer.clone();
             transfer.terms.until = transfer.terms.until.into_iter().chain(self.until).min();
             let payment = Payment::of_step(transfer, client, step.public_keys(), term.as_ref())?;
+            if self.is_named {
+                payment.check_named_lookalikes(client, Some(step.payer()))?;
+            }
             Ok(Some(Payment { end: end.clone(), ..payment }))
         };
         self.payments = steps.iter().zip(&self.terms).map(payment).collect::<Result<_>>()?;

@@ -70,7 +70,13 @@ impl Refundable {
     }
 
     fn statement(&self) -> Create {
-        Create::new(statement_data(self.reversal.payment)).about(Subject::Asset(self.debt.asset))
+        self.reversal.statement(self.debt.asset)
+    }
+}
+
+impl Reversal {
+    pub(crate) fn statement(&self, asset: TransactionId) -> Create {
+        Create::new(statement_data(self.payment)).about(Subject::Asset(asset))
     }
 }
 

@@ -8,8 +8,8 @@ use std::{
 
 use cairn_base::{clock, exit::Failure};
 use cairn_client::{
-    Client, Difference, Error, ErrorCode, Parsed, PaymentError, PublicKey, Query, Seals, Share,
-    SigningKey, Subject, TransactionId, Transfer,
+    Client, Difference, Error, Parsed, PaymentError, PublicKey, Seals, Share, SigningKey, Subject,
+    TransactionId, Transfer,
     ledger::{class::Class, idempotency::IdempotencyKey},
     seal::free_form,
 };
@@ -33,9 +33,6 @@ use crate::{
 
 /// The fields of an asset's data by which a file may name it.
 const NAMING_FIELDS: [&str; 5] = ["name", "symbol", "ticker", "code", "currency"];
-
-/// So many of a recipient's last outputs of an asset are read. It is the largest page.
-const RECEIPTS_MAX: u64 = 1000;
 
 pub(super) struct Payer<'a> {
     ledgers: Ledgers,
@@ -94,8 +91,10 @@ impl Ledger for Payer<'_> {
         );
         let home = self.shards.iter().position(|shard| shard.shard_name() == client.shard_name());
         let home = home.expect("the home is one of the shards");
-        let template =
-            Transfer::of(id).seals(self.seals.clone()).merge_metadata(&self.merge_metadata);
+        let template = Transfer::of(id)
+            .seals(self.seals.clone())
+            .merge_metadata(&self.merge_metadata)
+            .reviewed();
         self.accounts.insert(id, Account { client, class, template, tag: None });
         Ok(Asset { id, home, decimals, names })
     }
@@ -213,16 +212,8 @@ impl<'a> Payer<'a> {
         let payer = self.owners[0].to_string();
         let [of_batch, of_sealed] =
             [batch::TAG, references::SEALED_TAG].map(|tag| hex::encode(Sha256::digest(tag)));
-        let query = Query::new().owner(&keys[0]).asset(&asset.id);
-        let query = query.sort("-height").page_size(RECEIPTS_MAX);
-        let first_page = |query: Query| client.outputs(query).next().transpose();
-        let page = match first_page(query.clone()) {
-            // A node without the old blocks lists only unspent outputs.
-            Err(error) if lacks_history(&error) => first_page(query.spent(false)),
-            page => page,
-        };
         let mut newest_first = Vec::new();
-        for output in page?.into_iter().flat_map(|page| page.items) {
+        for output in client.last_received(&keys[0], &asset.id)? {
             let metadata = output.metadata.as_deref().map(json_of).unwrap_or_default();
             let (term, reference) = (&metadata["$cairn"]["idempotency"], &metadata["reference"]);
             if output.output.output_index == 0
@@ -418,11 +409,6 @@ impl Account {
         let transfer = transfer.idempotency_key(&payment.key);
         tag.into_iter().fold(transfer, Transfer::with_request)
     }
-}
-
-fn lacks_history(error: &Error) -> bool {
-    error.needs_blocks()
-        || matches!(error.code(), Some(ErrorCode::SearchOff | ErrorCode::StoreUnavailable))
 }
 
 /// Whether other rows can be paid after this error.

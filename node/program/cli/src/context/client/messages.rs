@@ -210,6 +210,9 @@ fn terms(error: &TermsError) -> String {
         TermsError::NoRecord(id) => format!(
             "asset {id} is no record, because its class was not created with --records: cairn asset show prints it"
         ),
+        TermsError::MayBePaid(_) => {
+            format!("{error}. To prepare it with the key, use cairn asset transfer --prepare")
+        }
         TermsError::Deleted(id) => {
             format!("{error}: cairn record history {id} shows its revisions")
         }
