@@ -113,7 +113,7 @@ async fn pages_show_the_ledger() {
         ("/explorer/search?colour=red".to_owned(),        400, "did not work"),
         ("/explorer/search?q=asset.note+%3D+%22Roadster%22".to_owned(), 200, "1 result"),
         ("/explorer/search?q=asset.note+%3D+3+and".to_owned(), 400, "at character"),
-        (format!("/explorer/verify/{transfer}"),          200, "id=\"given\""),
+        (format!("/explorer/verify/{transfer}"),          200, "class=\"given\""),
         (format!("/explorer/receipts/{transfer}"),        200, " gave <b class=\"amount\">7<"),
         (format!("/explorer/receipts/{transfer}"),        200, "has no class"),
         (format!("/explorer/transactions/{transfer}"),    200, "Change, kept by"),

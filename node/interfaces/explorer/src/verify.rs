@@ -1,5 +1,6 @@
 //! The page that verifies receipts in the browser: the same file as `docs/verify.html`, which needs no
-//! server. With an id in the path, it has the receipt of that transaction. It also has the recoveries
+//! server. With an id in the path, it has the receipt of that transaction, and those of its asset and class, which
+//! prove the issuer and the decimals. It also has the recoveries
 //! of this chain, to show whether a receipt's are among them; only the reader's trust file makes one count.
 
 use axum::{
@@ -7,9 +8,10 @@ use axum::{
     http::{HeaderValue, StatusCode},
     response::Response,
 };
-use cairn_api::{Api, ApiState, PathSegment, pages::ApiError};
+use cairn_api::{Api, ApiState, PathSegment, pages::ApiError, reads::stored::StoredTransaction};
 use cairn_base::{clock, text::bare};
-use cairn_ledger::ids::TransactionId;
+use cairn_ledger::{ids::TransactionId, registry::class_key};
+use cairn_query::{At, Query, StoreError};
 
 use crate::{html, respond_failure};
 
@@ -22,26 +24,45 @@ const BEFORE: &str = "<script type=\"text/plain\" id=\"module\">";
 const SCRIPT: &str = "<script type=\"module\"";
 
 pub(super) async fn page(State(api): ApiState) -> Response {
-    shown(&api, None)
+    shown(&api, &[])
 }
 
 pub(super) async fn with_receipt(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
     let Ok(id) = bare(&id).parse::<TransactionId>() else {
         return respond_failure(&api, &ApiError::NotFound);
     };
-    match api.read(move |query| query.receipt(&id)).await {
-        Ok(answer) => match answer.found {
-            Some(receipt) => shown(&api, Some(&receipt)),
-            None if api.mempool.is_pending(&id) => {
-                respond_failure(&api, &ApiError::StillPending(id))
-            }
-            None => respond_failure(&api, &ApiError::NotFound),
-        },
+    match api.read(move |query| receipts(query, &id)).await {
+        Ok(At { found, .. }) if !found.is_empty() => shown(&api, &found),
+        Ok(_) if api.mempool.is_pending(&id) => respond_failure(&api, &ApiError::StillPending(id)),
+        Ok(_) => respond_failure(&api, &ApiError::NotFound),
         Err(failure) => respond_failure(&api, &failure),
     }
 }
 
-fn shown(api: &Api, receipt: Option<&str>) -> Response {
+/// The receipt of a transaction, and then those of its asset and of that asset's class, unless they are pruned.
+fn receipts(query: &Query, id: &TransactionId) -> Result<At<Vec<String>>, StoreError> {
+    let At { height, found } = query.receipt(id)?;
+    let mut found = Vec::from_iter(found);
+    if let Some(place) = query.committed_at(id, height)?
+        && let asset = StoredTransaction::read(query, place, None)?.asset()
+        && let Some(class) = query.class_reference(asset)?
+    {
+        let declaration = query.entry(class_key(&class.name, class.version), height)?;
+        // A later shard has only a delivery, which may bring other classes too.
+        let is_first_shard =
+            query.in_registry(|it, view| it.links(view))?.iter().all(|link| !link.classes);
+        for other in [Some(asset), declaration.filter(|_| is_first_shard)].iter().flatten() {
+            match query.receipt(other) {
+                Ok(receipt) => found.extend(receipt.found),
+                Err(StoreError::Pruned { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    Ok(At { height, found })
+}
+
+fn shown(api: &Api, receipts: &[String]) -> Response {
     // Only the script that has it runs.
     let nonce = hex::encode(clock::random::<16>());
     let mut page = PAGE.replacen(SCRIPT, &format!("{SCRIPT} nonce=\"{nonce}\""), 1);
@@ -57,10 +78,11 @@ fn shown(api: &Api, receipt: Option<&str>) -> Response {
     let known =
         format!("<script type=\"text/plain\" id=\"known\">{}</script>\n", recoveries.join(" "));
     page = page.replacen(BEFORE, &format!("{known}{BEFORE}"), 1);
-    if let Some(receipt) = receipt {
+    for receipt in receipts {
         // In JSON, `<` occurs only in strings, where the escape has the same meaning.
         let receipt = receipt.replace('<', "\\u003c");
-        let given = format!("<script type=\"application/json\" id=\"given\">{receipt}</script>\n");
+        let given =
+            format!("<script type=\"application/json\" class=\"given\">{receipt}</script>\n");
         page = page.replacen(BEFORE, &format!("{given}{BEFORE}"), 1);
     }
     let policy = format!(

@@ -1,8 +1,11 @@
 // Says in words what a verified receipt proves: who gave what to whom. `cairn verify receipt` has the same
 // sentences (node/program/cli/src/verify/summary.rs), and e2e/suites/driver compares both.
 
-/** Takes the parsed file of a receipt that is valid. Returns rows of a name and a text, which is never markup. */
-export function summary(receipt) {
+/**
+ * Takes the parsed file of a receipt that is valid. Returns rows of a name and a text, which is never markup. `others` are
+ * further valid receipts of the same chain: those of the asset and of its class prove the issuer and the decimals.
+ */
+export function summary(receipt, others = []) {
   const transaction = parsedOrNull(receipt.transaction)
   const terms = transaction?.metadata?.$cairn ?? {}
   if (receipt.outcome.refused) return refusedRows(receipt.outcome.refused.number, transaction, terms)
@@ -11,11 +14,22 @@ export function summary(receipt) {
     return [['terms', `left out with the data: this receipt does not show ${hidden}`]]
   }
   const ofTransfer = terms.authority ? takenRows : terms.revision ? revisedRows : transferredRows
+  const origin = originOf(transaction, terms, others)
+  if (origin.decimals !== undefined) {
+    for (const output of transaction.outputs) output.amount = `${withPoint(output.amount, origin.decimals)} ${origin.name}`
+  }
   const rows = { CREATE: createdRows, TRANSFER: ofTransfer }[transaction.operation]?.(transaction, terms) ?? []
+  if (origin.text) {
+    const at = rows.findIndex(([name]) => name === 'class')
+    rows.splice(at < 0 ? rows.length : at, at < 0 ? 0 : 1, ['class', origin.text])
+  }
+  if (terms.repays) {
+    rows.push(['repays', `payment ${terms.repays.payment}, as its signer says; this receipt does not show that payment`])
+  }
   if (terms.class && !terms.about && !terms.declares) {
     rows.push(['now', 'not known: a receipt does not show a later withdrawal, expiry or freeze'])
   }
-  if (receipt.format > 2 && mayHaveDecimals(transaction.operation, terms)) {
+  if (receipt.format > 2 && origin.decimals === undefined && mayHaveDecimals(transaction.operation, terms)) {
     const isOneShare = transaction.outputs?.length === 1 && transaction.outputs[0]?.amount === '1'
     const unknown = "these amounts lack their decimal point: the asset's class says how many decimals they have"
     rows.push(['unit', isOneShare ? 'one share, the smallest amount of the asset' : unknown])
@@ -25,6 +39,38 @@ export function summary(receipt) {
   if (group) rows.push(['group', `one of ${group.size} transactions that were committed together, as ${group.hash}`])
   for (const it of files) rows.push(['attached', `${it.size} bytes with SHA-256 ${it.sha256}, named ${it.name}`])
   return rows
+}
+
+/** The metadata of a committed transaction without its terms, a row for each member. Numbers keep all their digits. */
+export function metadataRows(receipt) {
+  if (receipt.outcome.refused) return []
+  const quoted = receipt.transaction.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g, (all, number) => (number ? `"${number}"` : all))
+  const { $cairn, ...members } = parsedOrNull(quoted)?.metadata ?? {}
+  if ($cairn?.authority) return []
+  const shown = (value) => (typeof value === 'string' ? value : JSON.stringify(value))
+  return Object.entries(members).map(([name, value]) => ['its metadata', `${name}: ${shown(value)}`])
+}
+
+/** What the receipts of the CREATE and of the class's declaration prove about the asset whose shares a transaction has. */
+function originOf(transaction, terms, others) {
+  if (terms.about || terms.declares || terms.revision) return {}
+  const termsOf = (it) => it?.metadata?.$cairn ?? {}
+  const signers = (it) => joined(it.inputs[0].owners_before)
+  const committed = others.filter((it) => !it.outcome.refused).map((it) => parsedOrNull(it.transaction))
+  const asset = terms.issue ?? transaction.asset?.id ?? transaction.id
+  const creation = [transaction, ...committed].find((it) => it?.id === asset)
+  const { class: named, about } = termsOf(creation)
+  if (!named || about || others.length === 0) return {}
+  const declares = (it) => termsOf(it).declares === 'class' && it.asset.data.name === named.name && it.asset.data.version === named.version
+  const declaration = committed.find(declares)
+  const declared = declaration ? `, declared by ${signers(declaration)}` : ''
+  const text = `${named.name}, version ${named.version}${declared}; the asset was issued by ${signers(creation)}`
+  return { name: named.name, text, decimals: declaration && (declaration.asset.data.decimals ?? 0) }
+}
+
+function withPoint(shares, decimals) {
+  const digits = String(BigInt(shares)).padStart(decimals + 1, '0')
+  return decimals ? `${digits.slice(0, -decimals)}.${digits.slice(-decimals)}` : digits
 }
 
 /**
@@ -122,9 +168,14 @@ function createdRows({ id, asset, inputs, outputs }, terms) {
   ]
 }
 
-// Only its terms make a statement a freeze or a handover.
-function statedRow(subject, by, { freeze, custody }) {
+// Only its terms make a statement a replacement, an allowance, a freeze or a handover.
+function statedRow(subject, by, { successor, allow, freeze, custody }) {
   const later = 'a receipt does not show a later'
+  if (successor) return ['replaced', `${subject} by ${successor}, which signs in its place`]
+  if (allow) {
+    const limits = `${allow.amount} shares of asset ${allow.asset} until ${utc(allow.until)}`
+    return ['allowed', `${subject} to transfer ${limits}, by ${by}; ${later} end`]
+  }
   if (freeze) {
     const text = `${subject}, by ${by} as the authority of the class ${freeze.class}; ${later} change`
     return [freeze.frozen ? 'frozen' : 'unfrozen', text]
@@ -166,7 +217,8 @@ function revisedRows({ asset, inputs, outputs }, terms) {
 function transferredRows({ asset, inputs, outputs }, terms) {
   const from = joined(inputs.flatMap((input) => input.owners_before))
   // An output of several owners may need the signatures of only some.
-  const by = inputs.every((input) => input.owners_before.length === 1) ? from : `some or all of ${from}`
+  const owners = inputs.every((input) => input.owners_before.length === 1) ? from : `some or all of ${from}`
+  const by = terms.allowance ? `${from}, for whom ${terms.allowance.spender} signed by allowance ${terms.allowance.id}` : owners
   // A receipt lacks the amounts of inputs, so with several givers nothing is known to be change.
   const hasOneGiver = inputs.every((input) => joined(input.owners_before) === from)
   const withdrawn = terms.retire ?? terms.move?.output

@@ -83,6 +83,10 @@ impl Content {
             },
             _ => Vec::new(),
         };
+        rows.extend(self.register.repays.map(|refund| {
+            let limit = "as its signer says; this receipt does not show that payment";
+            ("repays", format!("payment {}, {limit}", refund.payment))
+        }));
         if self.terms.class.is_some() && self.terms.has_shares() {
             let limit = "a receipt does not show a later withdrawal, expiry or freeze";
             rows.push(("now", format!("not known: {limit}")));
