@@ -1,4 +1,5 @@
-//! Freezes and handovers: the statements that the validators have checked, and that have an effect.
+//! Freezes, handovers, replacements and allowances: the statements that the validators have checked, and that have an
+//! effect.
 //!
 //! Only their terms make them such acts. So whatever the data of another statement says, it is shown as a quotation.
 
@@ -8,7 +9,10 @@ use cairn_api::{
     pages::ApiError,
     reads::{prominent::Prominent, stored::StoredTransaction},
 };
-use cairn_api_types::{Asset, Raw};
+use cairn_api_types::{
+    Asset, Raw,
+    signers::{AllowanceStatus, GivenAllowance},
+};
 use cairn_ledger::{
     class::Power,
     ids::{PublicKey, TransactionId},
@@ -16,10 +20,10 @@ use cairn_ledger::{
     register::{Freeze, Handover, REASON, Series},
     terms::Subject,
 };
-use cairn_query::origin::register_terms_in;
+use cairn_query::origin::{register_terms_in, terms_in};
 use maud::{Markup, html};
 
-use crate::{attestations, data, layout, reader::Reader};
+use crate::{attestations, data, layout, passport, reader::Reader};
 
 /// Acts of one series on the page of their subject.
 const NEWEST: usize = 5;
@@ -30,7 +34,13 @@ const REASON_CHARS_MAX: usize = 200;
 /// What a statement does.
 pub(super) enum Act {
     Freeze(Freeze),
+    /// The freeze of a recalled lot, or of a part of it.
+    Recall(Freeze),
     Handover(Handover),
+    /// The successor of the key that it is about.
+    Replacement(PublicKey),
+    /// With what is left of it after the last block.
+    Allowance(Box<GivenAllowance>),
 }
 
 impl Act {
@@ -42,26 +52,38 @@ impl Act {
             return Ok(None);
         };
         let metadata = json::parse(text.get().as_bytes(), Strictness::Lenient).ok();
+        let (query, signing) = (reader.query(), terms_in(metadata.as_ref()));
+        if let Some(successor) = signing.successor {
+            return Ok(Some(Self::Replacement(successor)));
+        } else if signing.allow.is_some() {
+            let state =
+                query.in_registry(|registry, view| registry.allowance(view, statement.id))?;
+            let given = state.map(|it| GivenAllowance::at(it, reader.now_ms));
+            return Ok(given.map(|it| Self::Allowance(Box::new(it))));
+        }
         let terms = register_terms_in(metadata.as_ref());
         let Some(freeze) = terms.freeze else { return Ok(terms.custody.map(Self::Handover)) };
         // A linked ledger takes the freeze of an asset that has not arrived, from the authority of any class.
-        let has_power = match about {
-            Subject::Key(_) => true,
-            Subject::Asset(id) => {
-                let standing = reader.standing(&id)?;
-                standing.rules.grants(Power::Freeze)
-                    && standing.class.is_some_and(|it| it.name == freeze.class)
-                    || !reader.query().is_known(id, reader.height)?
-            }
-        };
-        Ok(has_power.then_some(Self::Freeze(freeze)))
+        let Subject::Asset(id) = about else { return Ok(Some(Self::Freeze(freeze))) };
+        let standing = reader.standing(&id)?;
+        let has_power = standing.rules.grants(Power::Freeze)
+            && standing.class.is_some_and(|it| it.name == freeze.class)
+            || !query.is_known(id, reader.height)?;
+        let is_recall = freeze.frozen
+            && (query.recall_of(&statement.id)?.is_some()
+                || standing.frozen_by == Some(statement.id)
+                    && passport::is_recalled_lot(reader, id)?);
+        Ok(has_power.then_some(if is_recall { Self::Recall(freeze) } else { Self::Freeze(freeze) }))
     }
 
     pub(super) fn title(&self) -> &'static str {
         match self {
             Self::Freeze(Freeze { frozen: true, .. }) => "Frozen by the authority",
             Self::Freeze(_) => "Freeze ended",
+            Self::Recall(_) => "Recalled by the authority",
             Self::Handover(_) => "Handed over",
+            Self::Replacement(_) => "Key replaced",
+            Self::Allowance(_) => "Allowance given",
         }
     }
 
@@ -70,9 +92,10 @@ impl Act {
         let Some(about) = statement.about else { return Ok(html! {}) };
         let subject = reader.subject(&about)?;
         Ok(match self {
-            Self::Freeze(Freeze { class, number, frozen }) => html! {
+            Self::Freeze(freeze) | Self::Recall(freeze) => html! {
+                @let Freeze { class, number, frozen } = freeze;
                 (authority(reader, class, &statement.issuers))
-                @if *frozen { " froze " } @else { " ended the freeze of " } (subject)
+                @if matches!(self, Self::Recall(_)) { " recalled " } @else if *frozen { " froze " } @else { " ended the freeze of " } (subject)
                 @let now = reader.query().freezes(class, about, reader.height)?;
                 @if *frozen && !(now.frozen && now.number == *number) { ". " b { "This freeze has ended" } }
                 ". " (reason(&statement.data, statement.erased.is_some()))
@@ -81,6 +104,10 @@ impl Act {
                 (reader.keys(&statement.issuers)) @if owned_in.is_some() { ", as the owner," } @else { ", as the custodian," }
                 " handed " (subject) " over to the custodian " (reader.key(custodian)) ". Its owner stays the same."
             },
+            Self::Replacement(successor) => html! {
+                (subject) " was replaced by " (reader.key(successor)) ", which signs in its place from now on."
+            },
+            Self::Allowance(given) => allowance(reader, given)?,
         })
     }
 
@@ -97,6 +124,20 @@ impl Act {
             }
         })
     }
+}
+
+fn allowance(reader: &Reader, given: &GivenAllowance) -> Result<Markup, ApiError> {
+    let GivenAllowance { owner, spender, allow, left, status, .. } = given;
+    let shares = |asset: TransactionId, amount: u64| -> Result<Markup, ApiError> {
+        let amount = layout::amount(reader.decimals(&asset)?, amount);
+        Ok(html! { (amount) "\u{a0}× " (reader.subject(&Subject::Asset(asset))?) })
+    };
+    Ok(html! {
+        (reader.key(owner)) " allowed " (reader.key(spender)) " to transfer " (shares(allow.asset, allow.amount)?) " until " (layout::time(allow.until))
+        @if let Some(price) = allow.price { ", for " (shares(price.asset, price.amount)?) } ". "
+        @if *status == AllowanceStatus::InForce { "Now " (layout::amount(reader.decimals(&allow.asset)?, left)) " of that is left." }
+        @else { span.bad { "Now it is " (status.words()) "." } }
+    })
 }
 
 /// The subject of a sentence about an act of an authority.

@@ -6,9 +6,13 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::{asset_ids::missing_asset_error, assets, owners::Owners},
+    reads::{asset_ids::missing_asset_error, assets, state::StateReader},
 };
-use cairn_api_types::{Asset, AssetClass, AssetKind, accounts::Supply, registers::Standing};
+use cairn_api_types::{
+    Asset, AssetClass, AssetKind,
+    accounts::Supply,
+    registers::{AssetStatus, Standing},
+};
 use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
@@ -21,8 +25,9 @@ use cairn_query::AssetRange;
 use maud::{Markup, html};
 
 use crate::{
-    Page, acts, attestations, classes, holdings, layout, lineage, links, moves, passport,
-    provenance,
+    Page, acts, attestations, classes,
+    endorsement::Endorsement,
+    holdings, layout, lineage, links, moves, passport, past, provenance,
     reader::{self, Reader},
     records, respond, schema, sealed, skipped, transaction,
 };
@@ -30,15 +35,21 @@ use crate::{
 /// Transactions of a page.
 const ROWS: usize = 50;
 
+/// Issuers below the title.
+const ISSUERS_MAX: usize = 2;
+
 pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
     respond(&api, asset(&api, &id, &uri).await)
 }
 
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters =
-        QueryParameters::parse_and_wait(api, uri, &["after", "from", "holders", "as_of"]).await?;
+        QueryParameters::parse_and_wait(api, uri, &["after", "from", "holders", "parts", "as_of"])
+            .await?;
     let after = parameters.text("after").map(|text| place(text).ok_or(ApiError::Cursor));
     let after = after.transpose()?;
+    let last_part = parameters.text("parts").map(|id| id.parse().map_err(|_| ApiError::Cursor));
+    let last_part: Option<TransactionId> = last_part.transpose()?;
     let from = skipped(&parameters)?;
     let first_holder = parameters.height("holders")?.map_or(0, |it| it.0);
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
@@ -55,29 +66,26 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     reader::page(api, height, move |reader| {
         let made = assets::creation_place(reader.query(), &id, height)?.ok_or_else(|| missing_asset_error(reader.query(), id, height))?;
         let asset = reader.present(&id)?;
-        if asset.kind != AssetKind::Asset {
-            return transaction::committed(reader, made);
-        }
-        if wanted.is_some_and(|it| it < reader.query().height()) {
+        let is_past = past::is_asked(reader, wanted);
+        if is_past {
             reader.now_ms = reader.query().time_of(height)?;
+        }
+        let notice = past::notice(reader, wanted)?;
+        if asset.kind != AssetKind::Asset {
+            let page = transaction::committed(reader, made)?;
+            return Ok(Page { content: html! { (notice) (page.content) }, ..page });
         }
         let standing = reader.standing(&id)?;
         let prominent = attestations::prominent(reader, Subject::Asset(id))?;
         let title = reader::title(&asset);
         let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |(it, _)| if it.home.is_some() { it.moved_in } else { it.issued });
-        let end = passport::end(reader, &id, total)?;
-        let state = reader.state(&asset)?;
-        let alerts = match end {
-            Some(end) => end,
-            None if state.retired && state.frozen_by.is_none() => html! {},
-            None => passport::alerts(reader, &asset, &standing, &state)?,
-        };
+        let head = html! { (notice) (head(reader, &asset, &standing, total, is_past)?) };
+        if last_part.is_some() {
+            return Ok(Page::new(title, height, html! { (head) (lineage::further(reader, &asset, last_part)?) }));
+        }
         let is_record = standing.revision > 0;
         let content = html! {
-            h1 { bdi { (title) } }
-            @if alerts.0.is_empty() { (passport::verdict(reader, &state)) } @else { (alerts) }
-            (passport::of_parents(reader, &state)?)
-            (warning(&asset))
+            (head)
             (attestations::summary(reader, &prominent)?)
             @if reader.has_terms() { (attestations::withdrawn(reader, Subject::Asset(id))?) }
             // Later pages continue the provenance.
@@ -106,6 +114,52 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     .await
 }
 
+/// The first screen: what the asset is, whose it is, and whether one can rely on it.
+fn head(
+    reader: &Reader,
+    asset: &Asset,
+    standing: &Standing,
+    total: u128,
+    is_past: bool,
+) -> Result<Markup, ApiError> {
+    let state = reader.state(asset)?;
+    let alerts = match passport::end(reader, &asset.id, total)? {
+        Some(end) => end,
+        None if state.retired && state.frozen_by.is_none() => html! {},
+        None => passport::alerts(reader, asset, standing, &state)?,
+    };
+    let endorsement = Endorsement::of(reader, asset)?;
+    Ok(html! {
+        h1 { bdi { (reader::title(asset)) } }
+        p.identity {
+            @match &asset.class { Some(class) => (layout::class(&class.name)), None => span.tag.none { "no class" } }
+            @match asset.home {
+                Some(home) => { " voucher of " (links::ledger(reader, home.chain_id)?) }
+                None => {
+                    " issued by "
+                    @for (at, key) in asset.issuers.iter().take(ISSUERS_MAX).enumerate() { @if at > 0 { " and " } (reader.key_with_source(key)) }
+                    @if asset.issuers.len() > ISSUERS_MAX { " and others" }
+                }
+            }
+        }
+        @if is_past { (status_now(reader, asset)?) }
+        (endorsement.warning(reader, asset)?)
+        @if alerts.0.is_empty() { (passport::verdict(reader, asset, &state, &endorsement, is_past)?) } @else { (alerts) }
+        (passport::of_parents(reader, &state)?)
+    })
+}
+
+/// For a page of the past: a warning if the asset is not in force now.
+fn status_now(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
+    let query = reader.query();
+    let status = StateReader::default().judge(query, asset, query.height())?.status;
+    Ok(html! {
+        @if let Some(status) = status.filter(|it| *it != AssetStatus::InForce) {
+            p.warning { "Its present status is " b { (status) } "." }
+        }
+    })
+}
+
 /// The data of a record, with its class and its writer.
 fn record(reader: &Reader, asset: &Asset, standing: &Standing) -> Result<Markup, ApiError> {
     let revision =
@@ -118,7 +172,7 @@ fn record(reader: &Reader, asset: &Asset, standing: &Standing) -> Result<Markup,
         section.record aria-label="Data" {
             @if standing.deleted { h2 { "Its last data" } }
             p.muted {
-                (layout::class(name)) " This is revision " (revision.revision) ", written by " (reader.keys(&revision.signers))
+                "This is revision " (revision.revision) ", written by " (reader.keys(&revision.signers))
                 " on " (layout::time(revision.decided.time_ms)) "."
             }
             (records::shown_with(reader, &revision, &leading))
@@ -145,21 +199,6 @@ fn data(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
 fn place(text: &str) -> Option<Place> {
     let (height, index) = text.split_once('.')?;
     Some(Place { height: Height(height.parse().ok()?), index: index.parse().ok()? })
-}
-
-/// Says what the validators have not checked. It has no names, which a forger would choose.
-pub(super) fn warning(asset: &Asset) -> Markup {
-    html! {
-        @if asset.class.is_none() && asset.home.is_some() {
-            p.warning.no-class { b { "This voucher has no class here." } " Look at the class and the issuer of the asset on its home ledger." }
-        } @else if asset.class.is_none() {
-            p.warning.no-class {
-                b { bdi { (reader::title(asset)) } " has no class." }
-                " Anybody can create an asset with the same data. Rely on it only if you know the key of its issuer, "
-                (layout::owners_with(&Owners::all_of(&asset.issuers), &layout::key, layout::PARTIES_MAX)) "."
-            }
-        }
-    }
 }
 
 fn origin(reader: &Reader, asset: &Asset, standing: &Standing) -> Result<Markup, ApiError> {

@@ -22,7 +22,7 @@ use crate::{
     acts::Act,
     data, filters, layout, passport,
     reader::{self, Reader},
-    respond,
+    refund, respond,
 };
 
 /// Statements of a page.
@@ -192,6 +192,7 @@ fn listed(
     others.retain(|it| {
         !acts.contains(&it.id) && prominent.statements().all(|shown| shown.id != it.id)
     });
+    others.retain(|it| it.class.is_some() || !refund::is_helping(&it.data));
     others.sort_by_key(|it| !has_class_in_force(it));
     Ok(html! {
         @if !others.is_empty() || !prominent.classes.is_empty() {

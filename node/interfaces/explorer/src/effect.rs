@@ -14,8 +14,8 @@ use cairn_api_types::{Asset, AssetKind, OutputEscrow, StepInput};
 use cairn_ledger::{
     block::Place,
     class::{Decimals, Power},
+    ids::TransactionId,
     register::REASON,
-    terms::Subject,
     transaction::Operation,
 };
 use maud::{Markup, html};
@@ -27,6 +27,7 @@ use crate::{
     links, moves,
     reader::Reader,
     records::{self, Update},
+    refund,
 };
 
 /// Where shares are before or after a transaction.
@@ -39,29 +40,16 @@ enum Party {
     Locked(Owners),
 }
 
-/// What a committed transaction has done.
-pub(super) struct Effect {
-    pub(super) step: AssetTransaction,
-    /// A record has the data that it had after this transaction.
-    pub(super) asset: Rc<Asset>,
-    pub(super) decimals: Decimals,
-    /// The freeze or the handover that it is.
-    pub(super) act: Option<Act>,
-    update: Option<Update>,
-    /// The keys that signed a CREATE, an election or an act of an authority.
-    signers: Vec<String>,
+/// Who has lost and who has gained shares in a transaction.
+pub(super) struct Balance {
     /// The parties that have fewer shares than before, and how many fewer.
     givers: Vec<(Party, u128)>,
     /// The parties that have more.
     takers: Vec<(Party, u128)>,
 }
 
-impl Effect {
-    pub(super) fn at(reader: &Reader, place: Place) -> Result<Self, ApiError> {
-        Self::of(reader, assets::transaction_at(reader.query(), place, reader.height)?)
-    }
-
-    pub(super) fn of(reader: &Reader, step: AssetTransaction) -> Result<Self, ApiError> {
+impl Balance {
+    pub(super) fn of(reader: &Reader, step: &AssetTransaction) -> Result<Self, ApiError> {
         let mut net: Vec<(Party, i128)> = Vec::new();
         let mut add = |party: Party, amount: &str, sign: i128| {
             let amount = sign * amount.parse::<i128>().unwrap_or_default();
@@ -84,6 +72,52 @@ impl Effect {
             let side = net.iter().filter(|(_, sum)| sum.signum() == sign);
             side.map(|(party, sum)| (party.clone(), sum.unsigned_abs())).collect()
         });
+        Ok(Self { givers, takers })
+    }
+
+    /// Whether a receiver of `payment` gives its payer at most what it has got.
+    pub(super) fn undoes(&self, payment: &Self) -> bool {
+        let ([(receiver, _)], [(taker, amount)], [(payer, _)]) =
+            (&self.givers[..], &self.takers[..], &payment.givers[..])
+        else {
+            return false;
+        };
+        let is_payer = match payer {
+            Party::Escrow(it) => *taker == Party::Owners(Owners::all_of(&[it.sender.to_string()])),
+            _ => taker == payer,
+        };
+        is_payer && payment.takers.iter().any(|(it, paid)| it == receiver && paid >= amount)
+    }
+}
+
+/// What a committed transaction has done.
+pub(super) struct Effect {
+    pub(super) step: AssetTransaction,
+    /// A record has the data that it had after this transaction.
+    pub(super) asset: Rc<Asset>,
+    pub(super) decimals: Decimals,
+    /// What its statement does, if the validators have checked that.
+    pub(super) act: Option<Act>,
+    /// The payment that it pays back.
+    pub(super) repaid: Option<TransactionId>,
+    update: Option<Update>,
+    /// The keys that signed a CREATE, an election or an act of an authority.
+    signers: Vec<String>,
+    /// The parties that have fewer shares than before, and how many fewer.
+    givers: Vec<(Party, u128)>,
+    /// The parties that have more.
+    takers: Vec<(Party, u128)>,
+}
+
+impl Effect {
+    pub(super) fn at(reader: &Reader, place: Place) -> Result<Self, ApiError> {
+        Self::of(reader, assets::transaction_at(reader.query(), place, reader.height)?)
+    }
+
+    pub(super) fn of(reader: &Reader, step: AssetTransaction) -> Result<Self, ApiError> {
+        let balance = Balance::of(reader, &step)?;
+        let repaid = refund::payment_of(reader, &step, &balance)?;
+        let Balance { givers, takers } = balance;
         let place = Place { height: step.decided.height, index: step.decided.index };
         let asset = reader.revised(&step.asset, records::count_at(reader, step.asset, place)?)?;
         let decimals = reader.decimals(&asset.id)?;
@@ -95,7 +129,7 @@ impl Effect {
             Some((input, _)) if step.id != asset.id => input.owners_before.clone(),
             _ => asset.issuers.clone(),
         };
-        Ok(Self { step, asset, decimals, act, update, signers, givers, takers })
+        Ok(Self { step, asset, decimals, act, repaid, update, signers, givers, takers })
     }
 
     pub(super) fn signers(&self) -> &[String] {
@@ -149,7 +183,9 @@ impl Effect {
         let data = if self.asset.kind.is_binary() {
             moves::notices(reader, id)?.map(|it| ("Notices", it))
         } else {
-            (!self.has_shares()).then(|| ("Data", reader.data(id, data, erased.as_ref())))
+            let is_empty_act = self.act.is_some() && data.is_none() && erased.is_none();
+            (!self.has_shares() && !is_empty_act)
+                .then(|| ("Data", reader.data(id, data, erased.as_ref())))
         };
         let AssetTransaction { id, metadata, register, .. } = &self.step;
         let mut all = Vec::from_iter(data);
@@ -166,15 +202,13 @@ impl Effect {
     /// Its heading.
     pub(super) fn title(&self) -> &'static str {
         if let Some(act) = &self.act {
-            return act.title();
+            return if self.is_revocation() { "Allowance revoked" } else { act.title() };
         }
         match (self.step.operation, self.asset.kind) {
             (Operation::Vote, _) => "Vote in an election",
             (Operation::ValidatorElection | Operation::ChainMigrationElection, _) => {
                 "Proposal of an election"
             }
-            _ if self.step.terms.successor.is_some() => "Key replaced",
-            _ if self.step.terms.allow.is_some() => "Allowance given",
             (Operation::Create, AssetKind::Statement) => "Statement",
             (Operation::Transfer, AssetKind::Statement) if self.power().is_some() => {
                 "Statement withdrawn"
@@ -192,6 +226,7 @@ impl Effect {
             (_, AssetKind::Notices) => "Notices",
             (_, AssetKind::Delivery) => "Delivery",
             _ if self.power() == Some(Power::Reassign) => "Reassigned by the authority",
+            _ if self.repaid.is_some() => "Refund",
             _ if self.step.register.accept.is_some() => "Rules accepted",
             _ if self.update.is_some() && self.takers.is_empty() => "Updated",
             _ if self.update.is_some() => "Updated and transferred",
@@ -209,6 +244,21 @@ impl Effect {
         }
     }
 
+    /// Whether it ends an act. Only an allowance can be ended so.
+    fn is_revocation(&self) -> bool {
+        self.act.is_some() && self.step.operation == Operation::Transfer
+    }
+
+    /// Whether it is a statement that only helps a refund in its group.
+    pub(super) fn is_helping(&self) -> bool {
+        let Asset { kind, class, data, .. } = &*self.asset;
+        *kind == AssetKind::Statement
+            && class.is_none()
+            && self.act.is_none()
+            && self.step.operation == Operation::Create
+            && refund::is_helping(data)
+    }
+
     /// The power that the authority of its class has used.
     fn power(&self) -> Option<Power> {
         self.step.register.authority.as_ref().map(|it| it.act)
@@ -216,12 +266,12 @@ impl Effect {
 
     /// A sentence for each taker, for at most `most` of them.
     pub(super) fn sentences(&self, reader: &Reader, most: usize) -> Result<Markup, ApiError> {
-        if let Some(act) = &self.act {
+        if self.is_revocation() {
+            return Ok(html! {
+                p.effect { (reader.keys(&self.signers)) " revoked " a href={ "/explorer/transactions/" (self.asset.id) } { "an allowance" } "." }
+            });
+        } else if let Some(act) = &self.act {
             return Ok(html! { p.effect { (act.sentence(reader, &self.asset)?) } });
-        } else if let Some(it) = self.step.terms.replacement() {
-            return Ok(
-                html! { p.effect { (reader.key(&it.key)) " was replaced by " (reader.key(&it.successor)) ", which signs in its place from now on." } },
-            );
         } else if !self.has_shares() {
             return Ok(
                 html! { p.effect { (reader.keys(&self.signers)) (self.declared(reader)?) "." } },
@@ -249,6 +299,8 @@ impl Effect {
             @if self.takers.len() > most {
                 p.effect { a href={ "/explorer/transactions/" (self.step.id) } { "and " (self.takers.len() - most) " more" } }
             }
+            @if let Some(payment) = &self.repaid { p.effect { (refund::sentence(payment)) } }
+            @else if self.step.register.repays.is_some() { p.effect { span.bad { "It claims to be a refund, but does not match the payment that it names." } } }
             @if let Some(used) = &self.step.terms.allowance {
                 p.effect { (reader.key(&used.spender)) " signed in the owner's place, by " a href={ "/explorer/transactions/" (used.id) } { "an allowance" } "." }
             }
@@ -324,19 +376,8 @@ impl Effect {
         let Asset { id, kind, about, data, .. } = &*self.asset;
         let link = |text: &str| html! { a href={ "/explorer/transactions/" (id) } { (text) } };
         let is_new = self.step.id == *id;
-        let shares = |asset, amount: u64| -> Result<Markup, ApiError> {
-            let amount = layout::amount(reader.decimals(&asset)?, amount);
-            Ok(html! { (amount) "\u{a0}× " (reader.subject(&Subject::Asset(asset))?) })
-        };
         Ok(html! {
             @match (about, kind) {
-                (Some(subject), _) if self.step.terms.allow.is_some() => {
-                    @for it in self.step.terms.allow.iter() {
-                        " allowed " (reader.subject(subject)?) " to transfer " (shares(it.asset, it.amount)?) " until " (layout::time(it.until))
-                        @if let Some(price) = it.price { ", for " (shares(price.asset, price.amount)?) }
-                    }
-                    @if self.step.outputs.iter().any(|(it, _)| it.spent_by.is_some()) { ", " span.bad { "revoked since" } }
-                }
                 (Some(subject), _) => {
                     @if is_new { " made " } @else { " revoked " } (link("a statement")) " about " (reader.subject(subject)?)
                     @if let Some(title) = data::title(data) { ": " q { bdi { (title) } } }

@@ -46,13 +46,19 @@ impl Event {
             .collect()
     }
 
+    /// Its members, without the statements that only help a refund.
+    pub(super) fn shown(&self) -> Vec<&Effect> {
+        let has_shares = self.0.iter().any(Effect::has_shares);
+        self.0.iter().filter(|it| !(has_shares && it.is_helping())).collect()
+    }
+
     pub(super) fn title(&self) -> &'static str {
         let is_swapped =
             |a: &Effect| self.0.iter().any(|b| a.asset.id != b.asset.id && a.pays(b) && b.pays(a));
         let children = self.0.iter().filter(|it| !it.step.terms.parents.is_empty()).count();
-        match &self.0[..] {
+        match &self.shown()[..] {
             [only] => only.title(),
-            all if all.iter().any(is_swapped) => "Swap",
+            all if all.iter().copied().any(is_swapped) => "Swap",
             _ if children == 1 => "Made into a new asset",
             _ if children > 1 => "Made into new assets",
             _ => "Committed together",
@@ -61,7 +67,7 @@ impl Event {
 
     /// Who gave what to whom, with at most `most` sentences for each member.
     pub(super) fn sentences(&self, reader: &Reader, most: usize) -> Result<Markup, ApiError> {
-        Ok(html! { @for effect in &self.0 { (effect.sentences(reader, most)?) } })
+        Ok(html! { @for effect in self.shown() { (effect.sentences(reader, most)?) } })
     }
 }
 

@@ -35,6 +35,12 @@ pub(super) const OWNERS_MAX: usize = if cfg!(test) { 100 } else { 500 };
 /// The page of an asset or a key with more unspent outputs has only the sums of the index, if that is available.
 const SUMMED_OUTPUTS_MAX: usize = if cfg!(test) { 250 } else { 1000 };
 
+/// The holdings that a line names.
+const BRIEF_HOLDINGS_MAX: usize = 3;
+
+/// The outputs that are summed for such a line. A page has dozens of them.
+const BRIEF_OUTPUTS_MAX: usize = 100;
+
 /// More owners are folded.
 const OWNERS_UNFOLDED: usize = 12;
 
@@ -79,6 +85,26 @@ pub(super) fn largest(
         @if from > 0 { p.muted { "Without the " (layout::count(from, "largest owner", "largest owners")) ":" } }
         (folded(&items, &more(reader, "from", next.map(|it| it as u64))))
     }))
+}
+
+/// The largest holdings of an asset, in one line. It has no amounts if it could not sum all outputs.
+pub(super) fn in_brief(reader: &Reader, asset: TransactionId) -> Result<Markup, ApiError> {
+    let held = unspent::list_by_asset(reader.query(), asset, reader.height, BRIEF_OUTPUTS_MAX)?;
+    if !held.is_complete {
+        return Ok(html! { "Its page lists its holders." });
+    }
+    let mut all = sums(&held.outputs);
+    all.sort_by_key(|holding| std::cmp::Reverse(holding.amount));
+    let decimals = reader.decimals(&asset)?;
+    Ok(html! {
+        @if all.is_empty() { "Nobody has it here now." }
+        @for (at, holding) in all.iter().take(BRIEF_HOLDINGS_MAX).enumerate() {
+            @if at > 0 { "; " }
+            (layout::amount(decimals, holding.amount))
+            @match &holding.escrow { Some(escrow) => { " in " (effect::escrow(reader, escrow)) } None => { " with " (reader.owners(&holding.owners)) } }
+        }
+        @if all.len() > BRIEF_HOLDINGS_MAX { "; and " (layout::count(all.len() - BRIEF_HOLDINGS_MAX, "smaller holding", "smaller holdings")) }
+    })
 }
 
 fn keys_of(owners: &Owners) -> Vec<String> {

@@ -7,8 +7,9 @@
 //! | `home`, `lists`, `classes`, `asset`, `records`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `links`, `moves`, `find` | pages |
 //! | `verify`, `trial`, `editing`, `session` | people verify receipts, write, edit records, and sign in |
 //! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
-//! | `effect`, `event` | the senders, shares and recipients of a transaction and of a group |
+//! | `effect`, `event`, `refund` | the senders, shares and recipients of a transaction and of a group; the payment of a refund |
 //! | `table`, `activity`, `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
+//! | `endorsement`, `past` | who vouches for an asset; the notice of an earlier state |
 //! | `passport`, `acts`, `register` | what stops an asset or a key; freezes and handovers; the rules of a register in words |
 //! | `layout`, `filters`, `conditions`, `typed`, `prefix` | the frame, the parameters of forms, typed comparisons and their values, relative links |
 //!
@@ -45,6 +46,7 @@ mod data;
 mod editing;
 mod effect;
 mod elections;
+mod endorsement;
 mod erased;
 mod event;
 mod federation;
@@ -62,11 +64,13 @@ mod movements;
 mod moves;
 mod names;
 mod passport;
+mod past;
 mod prefix;
 mod provenance;
 mod reader;
 mod receipt;
 mod records;
+mod refund;
 mod register;
 mod schema;
 mod sealed;

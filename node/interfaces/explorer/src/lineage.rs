@@ -5,21 +5,18 @@ use std::collections::HashSet;
 use cairn_api::{
     pages::ApiError,
     reads::{
+        assets,
         lineage::{Lineage, Member},
-        unspent,
     },
 };
 use cairn_api_types::Asset;
 use cairn_ledger::ids::TransactionId;
 use maud::{Markup, html};
 
-use crate::{layout, passport, reader::Reader};
+use crate::{holdings, layout, passport, reader::Reader};
 
 /// The assets of one tree. Each has a page with its own trees.
 const NODES_MAX: usize = 40;
-
-/// The owners that are named beside a descendant.
-const OWNERS_MAX: usize = 3;
 
 /// Both trees; nothing for an asset that was never split or merged.
 pub(super) fn trees(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
@@ -30,23 +27,55 @@ pub(super) fn trees(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> 
         Err(ApiError::Pruned(_)) => Vec::new(),
         ancestors => ancestors?,
     };
-    let descendants =
-        reader.with_search(|search| lineage.descendants(search, None, NODES_MAX + 1))?;
     Ok(html! {
         @if !asset.parents.is_empty() {
             section.tree { h2 { "Made from" } (parents(reader, &asset.parents, &ancestors, &mut HashSet::new())?) }
         }
-        @match descendants {
-            Some(all) if all.is_empty() => {}
-            Some(all) => section.tree {
-                h2 { "Made into" }
-                (parts(reader, asset.id, &mut &all[..all.len().min(NODES_MAX)])?)
-                @if all.len() > NODES_MAX {
-                    p { "There are more. " a href={ "/api/v2/assets/" (asset.id) "/descendants" } { "All of them" } ", or "
-                        a href={ "/explorer/assets?parent=" (asset.id) } { "its own parts" } "." }
+        (further(reader, asset, None)?)
+    })
+}
+
+/// A page of the tree of descendants, which continues after the part `last`.
+pub(super) fn further(
+    reader: &Reader,
+    asset: &Asset,
+    last: Option<TransactionId>,
+) -> Result<Markup, ApiError> {
+    let (query, height) = (reader.query(), reader.indexed_or_all());
+    let Some(mut lineage) = Lineage::of(query, asset.id, height)? else { return Ok(html! {}) };
+    let mut after = None;
+    if let Some(last) = last {
+        after = assets::creation_place(query, &last, height)?;
+        if after.is_none() || !lineage.descends_from_root(last)? {
+            return Err(ApiError::Cursor);
+        }
+    }
+    let found = reader.with_search(|search| lineage.descendants(search, after, NODES_MAX + 1))?;
+    let Some(all) = found else {
+        return Ok(
+            html! { p.muted { "What was made from it is not known without the search index." } },
+        );
+    };
+    let mut rest = &all[..all.len().min(NODES_MAX)];
+    let mut items = Vec::new();
+    while let [part, following @ ..] = rest {
+        rest = following;
+        // A page can begin among the parts of a part.
+        let is_deeper = !part.parents.contains(&asset.id);
+        items.push(branch(reader, part, is_deeper, &mut rest)?);
+    }
+    Ok(html! {
+        @if !items.is_empty() {
+            section.tree {
+                h2 { "Made into" @if last.is_some() { ", continued" } }
+                ul { @for item in items { (item) } }
+                p.pages {
+                    @if last.is_some() { a href={ "/explorer/assets/" (asset.id) } { "First parts" } }
+                    @if all.len() > NODES_MAX {
+                        a href={ "?parts=" (all[NODES_MAX - 1].id) "&as_of=" (reader.height) } rel="next" { "More parts" }
+                    }
                 }
-            },
-            None => p.muted { "What was made from it is not known without the search index." },
+            }
         }
     })
 }
@@ -75,37 +104,28 @@ fn parents(
     })
 }
 
-/// Takes the parts of a parent from the front of `descendants`, in which each is followed by its own.
-fn parts(
+/// The item of a part. It takes that part's own parts from the front of `descendants`, in which each is followed by its own.
+fn branch(
     reader: &Reader,
-    parent: TransactionId,
+    part: &Member,
+    names_parents: bool,
     descendants: &mut &[Member],
 ) -> Result<Markup, ApiError> {
     let mut items = Vec::new();
-    while let [part, rest @ ..] = *descendants
-        && part.parents.contains(&parent)
+    while let [next, rest @ ..] = *descendants
+        && next.parents.contains(&part.id)
     {
         *descendants = rest;
-        items.push(html! {
-            li {
-                (reader.asset(&part.id)?) (passport::tags(reader, &part.id)?) (holders(reader, part.id)?)
-                (parts(reader, part.id, descendants)?)
-            }
-        });
+        items.push(branch(reader, next, false, descendants)?);
     }
-    Ok(html! { @if !items.is_empty() { ul { @for item in items { (item) } } } })
-}
-
-fn holders(reader: &Reader, asset: TransactionId) -> Result<Markup, ApiError> {
-    let held = unspent::list_by_asset(reader.query(), asset, reader.height, OWNERS_MAX)?;
-    let decimals = reader.decimals(&asset)?;
     Ok(html! {
-        small {
-            @if held.outputs.is_empty() && held.is_complete { "Nobody has it here now." }
-            @for (index, output) in held.outputs.iter().enumerate() {
-                @if index > 0 { ", " } (layout::amount(decimals, output.amount)) " with " (reader.owners(&output.owners))
+        li {
+            (reader.asset(&part.id)?) (passport::tags(reader, &part.id)?)
+            @if names_parents {
+                @for (at, parent) in part.parents.iter().enumerate() { @if at == 0 { ", from " } @else { " and " } (reader.asset(parent)?) }
             }
-            @if !held.is_complete { ", and more" }
+            small { (holdings::in_brief(reader, part.id)?) }
+            @if !items.is_empty() { ul { @for item in items { (item) } } }
         }
     })
 }

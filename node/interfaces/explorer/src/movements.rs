@@ -354,6 +354,7 @@ fn details(
         entry.erased.as_ref(),
     );
     Ok(html! {
+        @if let Some(payment) = &entry.refund_of { br; (crate::refund::sentence(payment)) }
         @if let Some(moved) = &entry.moved {
             br; a href={ "/explorer/moves/" (moved.id) } { "Move" }
             @if entry.movement.kind == MovementKind::MovedIn {

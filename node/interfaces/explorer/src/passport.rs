@@ -6,28 +6,34 @@ use std::collections::BTreeSet;
 
 use cairn_api::{
     pages::ApiError,
-    reads::{assets, stored::StoredTransaction},
+    reads::{assets, lineage::Lineage, stored::StoredTransaction},
 };
 use cairn_api_types::{
     Asset,
-    registers::{AssetState, AssetStatus, Standing},
+    registers::{AssetState, AssetStatus, FrozenParent, Standing},
 };
 use cairn_ledger::{
     block::Place,
     class::Power,
     ids::{PublicKey, TransactionId},
     register::Series,
+    signers::replacement_key,
     terms::Subject,
 };
 use cairn_query::AssetRange;
 use maud::{Markup, html};
 
-use crate::{acts, classes, effect::Effect, layout, reader::Reader, register};
+use crate::{
+    acts, classes, effect::Effect, endorsement::Endorsement, layout, reader::Reader, register,
+};
 
 const DAY_MS: u64 = 86_400_000;
 
 /// Frozen ancestors with an alert of their own.
 const PARENTS_MAX: usize = 3;
+
+/// The descendants whose freezes say whether a lot is recalled.
+const RECALLED_PARTS_MAX: usize = 40;
 
 /// The alert of an asset that the authority has withdrawn, or of a deleted record.
 pub(super) fn end(
@@ -77,45 +83,116 @@ pub(super) fn alerts(
             (alert("Expired", &html! { p { "It was made from " (reader.asset(parent)?) ", which was valid until " (end_of_validity(expires_ms)) "." } }))
         }
         @if let Some(id) = &standing.frozen_by {
-            @let text = html! {
-                "The authority of its class has frozen it"
-                @if let Some(lot) = &state.recall { " in the recall of " (reader.asset(lot)?) }
-                ", so its owner cannot sell or transfer it."
-            };
-            (frozen(reader, if state.recall.is_some() { "Recalled" } else { "Frozen" }, &text, id)?)
+            @match state.recall {
+                Some(lot) => (frozen(reader, "Recalled", &html! {
+                    "It is part of the recall of " (reader.subject(&Subject::Asset(lot))?) ", so its owner cannot sell or transfer it."
+                }, id)?),
+                None if is_recalled_lot(reader, asset.id)? => (frozen(reader, "Recalled", &html! {
+                    "The authority of its class has recalled it, with what was made from it."
+                }, id)?),
+                None => (frozen(reader, "Frozen", &html! {
+                    "The authority of its class has frozen it, so its owner cannot sell or transfer it."
+                }, id)?),
+            }
         } @else if let Some(id) = freeze_of_only_owner(reader, asset)? {
             (frozen(reader, "Its owner is frozen", &html! { "The authority of its class has frozen the key of its owner, who cannot sell or transfer it." }, &id)?)
         }
     })
 }
 
-/// The verdict on an asset that has no alert for its status.
-pub(super) fn verdict(reader: &Reader, state: &AssetState) -> Markup {
-    html! {
-        @match state.status(reader.now_ms) {
-            AssetStatus::InForce if state.moved_away => p.notice { b { "Not here." } " No share of this asset is on this ledger now. Its provenance says where they went." },
-            AssetStatus::InForce => p.verdict {
-                b { "In force." }
-                @if let Some(expires_ms) = state.expires_ms { " Valid until " (end_of_validity(expires_ms)) "." }
+/// The verdict on an asset that has no alert for its status. It is green only in the present, and only if somebody
+/// vouches for the asset.
+pub(super) fn verdict(
+    reader: &Reader,
+    asset: &Asset,
+    state: &AssetState,
+    endorsement: &Endorsement,
+    is_past: bool,
+) -> Result<Markup, ApiError> {
+    let status = state.status(reader.now_ms);
+    let valid = html! {
+        @if let Some(expires_ms) = state.expires_ms { " Valid until " (end_of_validity(expires_ms)) "." }
+    };
+    Ok(html! {
+        @match (status, endorsement.sentence()) {
+            (AssetStatus::Retired, _) if state.retired => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
+            (AssetStatus::InForce | AssetStatus::Unchecked, _) if state.moved_away => p.notice {
+                b { "Not here." } " No share of this asset is on this ledger now. Its provenance says where they went."
             },
-            AssetStatus::Retired if state.retired => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
+            (AssetStatus::Unchecked, _) => p.verdict { b { "Not fully checked." } (valid) " " (endorsement.advice(reader, asset)?) },
+            (AssetStatus::InForce, _) if is_past => p.verdict { b { "It was in force then." } (valid) },
+            (AssetStatus::InForce, _) if asset.home.is_some() => p.verdict {
+                b { "Nothing stops it here." } " Only its home ledger knows who issued it, and what it was made from."
+            },
+            (AssetStatus::InForce, Some(who)) => p.verdict.endorsed {
+                b { "In force." } (valid) " " (who) small { "Checked on " (layout::time(reader.now_ms)) }
+            },
+            (AssetStatus::InForce, None) => p.verdict { b { "In force, but not vouched for." } (valid) " " (endorsement.advice(reader, asset)?) },
             _ => {}
         }
+    })
+}
+
+/// Whether a frozen asset is the lot of a recall. Its own freeze does not say so: the freeze of a descendant names it,
+/// or all descendants were frozen before.
+pub(super) fn is_recalled_lot(reader: &Reader, lot: TransactionId) -> Result<bool, ApiError> {
+    let Some(mut lineage) = Lineage::of(reader.query(), lot, reader.indexed_or_all())? else {
+        return Ok(false);
+    };
+    let parts = reader.with_search(|search| lineage.descendants(search, None, RECALLED_PARTS_MAX));
+    let parts = match parts {
+        Err(ApiError::Pruned(_)) => Vec::new(),
+        parts => parts?.unwrap_or_default(),
+    };
+    let mut are_all_frozen = !parts.is_empty();
+    for part in &parts {
+        match reader.standing(&part.id)?.frozen_by {
+            Some(freeze) if recall_of(reader, &freeze)? == Some(lot) => return Ok(true),
+            Some(_) => {}
+            None => are_all_frozen = false,
+        }
     }
+    Ok(are_all_frozen)
+}
+
+/// The lot that a freeze names; `None` also if the freeze is pruned.
+fn recall_of(reader: &Reader, freeze: &TransactionId) -> Result<Option<TransactionId>, ApiError> {
+    match reader.query().recall_of(freeze).map_err(ApiError::from) {
+        Err(ApiError::Pruned(_)) => Ok(None),
+        lot => lot,
+    }
+}
+
+/// The frozen ancestors that each have a reason of their own. A recall counts once, for its lot and all parts.
+fn causes(reader: &Reader, state: &AssetState) -> Result<Vec<FrozenParent>, ApiError> {
+    let is_told = |lot: TransactionId| {
+        state.recall == Some(lot) || state.frozen_parents.iter().any(|it| it.asset_id == lot)
+    };
+    let mut causes = Vec::new();
+    for parent in &state.frozen_parents {
+        if state.recall != Some(parent.asset_id)
+            && !recall_of(reader, &parent.frozen_by)?.is_some_and(is_told)
+        {
+            causes.push(*parent);
+        }
+    }
+    Ok(causes)
 }
 
 /// The alerts of an asset that was made from frozen or withdrawn ones.
 pub(super) fn of_parents(reader: &Reader, state: &AssetState) -> Result<Markup, ApiError> {
-    // A freeze of the asset itself says more.
-    let frozen_parents = if state.frozen_by.is_some() { &[][..] } else { &state.frozen_parents };
+    let causes = causes(reader, state)?;
     Ok(html! {
-        @for parent in frozen_parents.iter().take(PARENTS_MAX) {
+        @for parent in causes.iter().take(PARENTS_MAX) {
+            @let is_recalled = recall_of(reader, &parent.frozen_by)?.is_some() || is_recalled_lot(reader, parent.asset_id)?;
+            @let word = if is_recalled { "recalled" } else { "frozen" };
             @let text = html! {
-                "It was made from " (reader.asset(&parent.asset_id)?) ", which the authority of that class has frozen. That does not stop its transfer."
+                "It was made from " (reader.asset(&parent.asset_id)?) ", which the authority of that class has " (word) "."
+                @if state.frozen_by.is_none() { " That does not stop its transfer." }
             };
-            (frozen(reader, "Made from a frozen asset", &text, &parent.frozen_by)?)
+            (frozen(reader, &format!("Made from a {word} asset"), &text, &parent.frozen_by)?)
         }
-        @if frozen_parents.len() > PARENTS_MAX {
+        @if causes.len() > PARENTS_MAX {
             p.warning { "It was made from " (state.frozen_parents.len()) " frozen assets in all." }
         }
         @for parent in state.withdrawn_parents.iter().take(PARENTS_MAX) {
@@ -166,20 +243,28 @@ pub(super) fn tags(reader: &Reader, id: &TransactionId) -> Result<Markup, ApiErr
         }
         read => read?,
     };
-    Ok(html! { @for word in words(&state, reader.now_ms) { " " (tag(word)) } })
+    Ok(html! { @for word in words(reader, *id, &state, reader.now_ms)? { " " (tag(word)) } })
 }
 
 /// A word for each thing that has ended or stops an asset at a time.
-pub(super) fn words(state: &AssetState, now_ms: u64) -> Vec<&'static str> {
+pub(super) fn words(
+    reader: &Reader,
+    id: TransactionId,
+    state: &AssetState,
+    now_ms: u64,
+) -> Result<Vec<&'static str>, ApiError> {
+    let is_frozen = state.frozen_by.is_some();
+    let is_recalled = is_frozen && (state.recall.is_some() || is_recalled_lot(reader, id)?);
     let all = [
         ("withdrawn", state.withdrawn_by.is_some()),
         ("no longer valid", state.deleted && state.withdrawn_by.is_none()),
         ("expired", !state.retired && state.expires_ms.is_some_and(|it| it <= now_ms)),
-        ("frozen", state.frozen_by.is_some()),
-        ("from a frozen asset", state.frozen_by.is_none() && !state.frozen_parents.is_empty()),
+        ("recalled", is_recalled),
+        ("frozen", is_frozen && !is_recalled),
+        ("from a frozen asset", !is_frozen && !state.frozen_parents.is_empty()),
         ("from a withdrawn asset", !state.withdrawn_parents.is_empty()),
     ];
-    all.into_iter().filter_map(|(word, applies)| applies.then_some(word)).collect()
+    Ok(all.into_iter().filter_map(|(word, applies)| applies.then_some(word)).collect())
 }
 
 /// The tag of owners who cannot spend an asset, because one of their keys is frozen.
@@ -191,13 +276,21 @@ pub(super) fn tag_of_owners(
     Ok(html! { @if freeze_of_owners(reader, asset, keys)?.is_some() { " " (tag("frozen key")) } })
 }
 
-/// An alert for each of these classes in which a key is frozen.
+/// An alert for each of these classes in which a key is frozen, and a notice if it is replaced.
 pub(super) fn of_key(
     reader: &Reader,
     key: PublicKey,
     classes: &BTreeSet<String>,
 ) -> Result<Markup, ApiError> {
+    let replacement = reader.query().entry(replacement_key(&key), reader.height)?;
+    let successor = reader.query().in_registry(|registry, view| registry.successor(view, &key))?;
     Ok(html! {
+        @if let (Some(id), Some(successor)) = (replacement, successor) {
+            p.notice.replaced {
+                b { "This key is replaced" } " by " (reader.key(&successor)) ", and signs nothing more. The address keeps its shares, "
+                "and can still be paid. " (layout::transaction(&id))
+            }
+        }
         @for class in classes {
             @if let Some(id) = freeze_in_force(reader, class, key)? {
                 @let text = html! {

@@ -40,13 +40,15 @@ pub(super) async fn page(
         };
         let (Decision::Committed(place) | Decision::Refused(place, _)) = &decision;
         (reader.is_paper, reader.height) = (true, reader.height.max(place.height));
-        let is_retirement = match &decision {
-            Decision::Committed(place) => is_retirement(reader, *place)?,
-            Decision::Refused(..) => false,
+        let (title, alert) = match &decision {
+            Decision::Committed(place) if is_retirement(reader, *place)? => {
+                ("Certificate of retirement", html! {})
+            }
+            Decision::Committed(_) => ("Receipt", html! {}),
+            Decision::Refused(..) => ("Proof of a refusal", transaction::refusal_alert()),
         };
-        let title = if is_retirement { "Certificate of retirement" } else { "Receipt" };
-        let facts = facts(reader, &id, &decision)?;
-        Ok(Page::new(title, reader.height, sheet(title, &id, &facts, &address)))
+        let sheet = sheet(&id, &facts(reader, &id, &decision)?, &address);
+        Ok(Page::new(title, reader.height, html! { h1 { (title) } (alert) (sheet) }))
     });
     respond(&api, page.await)
 }
@@ -72,9 +74,8 @@ fn is_retirement(reader: &Reader, place: Place) -> Result<bool, ApiError> {
     }))
 }
 
-fn sheet(title: &str, id: &TransactionId, facts: &Markup, address: &str) -> Markup {
+fn sheet(id: &TransactionId, facts: &Markup, address: &str) -> Markup {
     html! {
-        h1 { (title) }
         div.receipt {
             dl.facts { (facts) }
             figure #qr-code { (qr_code(address)) figcaption { code { (address) } } }

@@ -334,7 +334,7 @@ impl Line {
         let Measured { value: asset, bytes } =
             present_asset(query, row.place, row.body.as_ref(), height)?;
         let state = reader.state(&asset)?;
-        let mut words = passport::words(&state, reader.now_ms);
+        let mut words = passport::words(reader, asset.id, &state, reader.now_ms)?;
         let may_be_gone = state.revision.is_none() && state.withdrawn_by.is_none();
         if may_be_gone && is_circulating(query, &asset.id, height)? == Some(false) {
             words.push(if asset.kind == AssetKind::Statement {

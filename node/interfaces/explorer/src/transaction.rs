@@ -1,6 +1,6 @@
 //! A transaction: committed, refused and why, or waiting.
 
-use std::sync::Arc;
+use std::{collections::HashSet, sync::Arc};
 
 use axum::{extract::State, response::Response};
 use cairn_api::{
@@ -18,9 +18,11 @@ use cairn_query::{At, Decision};
 use maud::{Markup, html};
 
 use crate::{
-    Page, asset, attestations, data,
+    Page, attestations, data,
     effect::{self, Effect},
-    elections, erased,
+    elections,
+    endorsement::Endorsement,
+    erased,
     event::Event,
     layout, passport,
     reader::{self, Reader},
@@ -123,15 +125,19 @@ fn without_history(reader: &Reader, place: Place, cause: &ApiError) -> Result<Pa
     Ok(Page::new("Committed", reader.height, content))
 }
 
-/// Names the assets of an event that have no class or were stopped at its block, what has stopped them since, and its
-/// statements that have ended.
+/// Names the assets of an event for which nobody vouches or that were stopped at its block, what has stopped them since,
+/// and its statements that have ended.
 pub(super) fn warnings(reader: &Reader, event: &Event) -> Result<Markup, ApiError> {
+    let mut advised = HashSet::new();
     Ok(html! {
         @for asset in event.assets() {
-            (asset::warning(asset))
+            @let endorsement = Endorsement::of(reader, asset)?;
+            @let advice = endorsement.advice(reader, asset)?;
+            (endorsement.warning(reader, asset)?)
+            @if !advice.0.is_empty() && advised.insert(advice.0.clone()) { p.doubt { (advice) } }
             (judged(reader, asset, event.0[0].step.decided)?)
         }
-        @for Effect { step, .. } in event.0.iter().filter(|it| it.step.terms.about.is_some() && it.act.is_none()) {
+        @for Effect { step, .. } in event.shown().into_iter().filter(|it| it.step.terms.about.is_some() && it.act.is_none()) {
             @let state = reader.attestation_state(step.id)?;
             @match (step.outputs.first().and_then(|(output, _)| output.spent_by), state.expires_ms) {
                 (Some(by), _) if state.withdrawn_by.is_some() => p.warning { b { "The authority has withdrawn the statement" } ": " (layout::transaction(&by)) },
@@ -151,8 +157,8 @@ fn judged(reader: &Reader, asset: &Asset, decided: DecisionTime) -> Result<Marku
     let mut then = then.unwrap_or_default();
     // The last shares can be retired late too.
     then.retired = false;
-    let words = passport::words(&then, decided.time_ms);
-    let mut later = passport::words(&reader.state(asset)?, decided.time_ms);
+    let words = passport::words(reader, asset.id, &then, decided.time_ms)?;
+    let mut later = passport::words(reader, asset.id, &reader.state(asset)?, decided.time_ms)?;
     later.retain(|word| !words.contains(word));
     Ok(html! {
         @if !words.is_empty() {
@@ -229,6 +235,11 @@ fn waiting(id: &TransactionId, no_quorum_because: Option<String>) -> Markup {
     }
 }
 
+/// What nobody takes for a payment.
+pub(super) fn refusal_alert() -> Markup {
+    html! { div.alert { h2 { "Refused" } p { "The federation has refused this transaction. It has paid, created and changed nothing." } } }
+}
+
 fn refused(
     reader: &Reader,
     id: &TransactionId,
@@ -239,6 +250,7 @@ fn refused(
     let mark = mark_of(&query.body_of(place)?, &Outcome::Refused(why.clone()));
     Ok(html! {
         h1 { "Refused transaction" }
+        (refusal_alert())
         (layout::copied(&id.to_string()))
         dl.facts {
             dt { "Status" } dd { span.bad { "refused" } " in " (layout::block(place.height)) }

@@ -209,7 +209,8 @@ impl<'q> Lineage<'q> {
         Ok(None)
     }
 
-    fn descends_from_root(&mut self, asset: TransactionId) -> Result<bool, ApiError> {
+    /// Whether an asset is the root, or one of its descendants.
+    pub fn descends_from_root(&mut self, asset: TransactionId) -> Result<bool, ApiError> {
         // A lineage can be thousands of merges deep, which would overflow the stack of a recursion.
         let mut pending = vec![asset];
         while let Some(&id) = pending.last() {

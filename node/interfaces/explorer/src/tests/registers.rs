@@ -161,10 +161,7 @@ async fn a_passport_begins_with_what_stops_the_asset() {
     let handed = "ACT Handed over OWNER, as the owner, handed Bike a over to the custodian HEIR.";
     let reason = "Reason: &lt;i&gt;stolen By AUTHORITY on 1 Jan 1970";
     register
-        .expect(
-            &page,
-            &["Bike ALERT Frozen The", reason, "Custodian HEIR", handed, "!AUTHORITY stated"],
-        )
+        .expect(&page, &["ALERT Frozen The", reason, "Custodian HEIR", handed, "!AUTHORITY stated"])
         .await;
     register.expect("assets", &["Bike a frozen"]).await;
     register
@@ -177,14 +174,14 @@ async fn a_passport_begins_with_what_stops_the_asset() {
         .expect(&format!("transactions/{}", freeze.id), &["This freeze has ended", "!not revoked"])
         .await;
     register.freeze(json!({"key": public(OWNER)}), 1).await;
-    register.expect(&page, &["Bike ALERT Its owner is frozen", "OWNER frozen key"]).await;
+    register.expect(&page, &["ALERT Its owner is frozen", "OWNER frozen key"]).await;
 
     register.freeze(json!({"key": public(OWNER)}), 2).await;
     let old = register.create(json!({"name": "Ticket", "until": "2001-02-03T10:00:00Z"}), 1).await;
     register
         .expect(
             &format!("assets/{}", old.id),
-            &["Ticket ALERT Expired It was valid until 3 Feb 2001, 10:00:00"],
+            &["ALERT Expired It was valid until 3 Feb 2001, 10:00:00"],
         )
         .await;
     register.state(STRANGER, Value::Null, json!({"about": {"asset": old.id}})).await;
@@ -235,7 +232,7 @@ async fn acts_are_those_of_the_authority_and_amounts_have_decimals() {
     assert!(file.contains(",1234.500,") && !file.contains(",1234500,"), "{file}");
 
     register.act("withdraw", (made.id, &given), HEIR, 1_234_500).await;
-    let alert = "Power ALERT Withdrawn The authority of its class has taken it out of circulation. Reason: court order By AUTHORITY";
+    let alert = "ALERT Withdrawn The authority of its class has taken it out of circulation. Reason: court order By AUTHORITY";
     register
         .expect(
             &asset,
@@ -284,7 +281,7 @@ async fn a_record_has_its_present_data_and_a_history_of_changes() {
     register
         .expect(
             &page,
-            &["K 2 ALERT Deleted", "OWNER deleted M · V1 · K 2 a.", "Its last data", "!Retired"],
+            &["ALERT Deleted", "OWNER deleted M · V1 · K 2 a.", "Its last data", "!Retired"],
         )
         .await;
     register.expect("assets", &["There are none"]).await;
