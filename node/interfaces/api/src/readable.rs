@@ -186,6 +186,16 @@ fn find_version(
 }
 
 impl Api {
+    /// Whether this node's settings open the class with this name to everybody. It may block.
+    pub fn is_public_class(&self, name: &str) -> Result<bool, StoreError> {
+        for class in &self.settings.access.settings().public_classes {
+            if self.granted_versions.name(&self.query, class)?.is_some_and(|it| it == name) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// What a request may read by its grant.
     pub(crate) async fn readable(self: &Arc<Self>, grant: ReadGrant) -> Result<Readable, ApiError> {
         match grant {

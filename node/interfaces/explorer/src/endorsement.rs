@@ -2,7 +2,7 @@
 //!
 //! Anybody can declare a class, name a key and make a statement, so none of these counts. A name that a member gives
 //! does not count either: members name their customers too. What a forger cannot get is the signature of a member, an
-//! election by the members, and an earlier place in the chain.
+//! election by the members, a place in this node's settings, and an earlier place in the chain.
 
 use cairn_api::{pages::ApiError, reads::stored::StoredTransaction};
 use cairn_api_types::{Asset, AssetKind};
@@ -34,6 +34,8 @@ pub(super) enum Endorsement {
     Member(String),
     /// A key that the members have elected to make classes has done that.
     ClassMaker,
+    /// The operator of this node has made the class public, by its id.
+    Operator,
     /// The members have closed the class by a motion.
     Closed,
     Nobody,
@@ -60,7 +62,10 @@ impl Endorsement {
         let makers = policy_after(reader, reader.height)?.class_makers.unwrap_or_default();
         let is_elected = makers.iter().any(|key| signers.contains(&key.to_string()))
             || needed_a_class_maker(reader, &class.name)?;
-        Ok(if is_elected { Self::ClassMaker } else { Self::Nobody })
+        if is_elected {
+            return Ok(Self::ClassMaker);
+        }
+        Ok(if reader.api.is_public_class(&class.name)? { Self::Operator } else { Self::Nobody })
     }
 
     /// The sentence that says who vouches; `None` if nobody does.
@@ -72,6 +77,7 @@ impl Endorsement {
             Self::ClassMaker => {
                 Some(html! { "A key that the members have elected has signed for it." })
             }
+            Self::Operator => Some(html! { "The operator of this site publishes its class." }),
             Self::Closed | Self::Nobody => None,
         }
     }

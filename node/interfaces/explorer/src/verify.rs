@@ -70,7 +70,7 @@ fn shown(api: &Api, receipts: &[String]) -> Response {
     // A receipt of the ledger ends with the session, like any other page.
     let session =
         format!("{SCRIPT} nonce=\"{nonce}\" src=\"/explorer/files/session.js\"></script>\n");
-    if receipt.is_some() {
+    if !receipts.is_empty() {
         page = page.replacen(BEFORE, &format!("{session}{BEFORE}"), 1);
     }
     let recoveries: Vec<_> =
