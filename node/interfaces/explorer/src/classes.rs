@@ -139,9 +139,9 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiE
     let height = resolve_height(api, parameters.height("as_of")?).await?;
     let table = Table::of(name.clone(), &parameters)?;
     let table = reader::read(api, height, move |reader| table.checked(reader)).await?;
-    match parameters.text("format") {
+    let is_refused = table.is_refused();
+    match parameters.text("format").filter(|_| !is_refused) {
         None => {
-            let is_refused = table.refusal.is_some();
             let has_totals = number.is_none() && parameters.text("after").is_none();
             let totals = if has_totals {
                 crate::totals::of_class(api, &name, height).await?

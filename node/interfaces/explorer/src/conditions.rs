@@ -4,7 +4,7 @@ use cairn_ledger::json::{self, Strictness, Value};
 
 use crate::{
     data,
-    typed::{self, Unreadable},
+    typed::{self, Span, Unreadable},
 };
 
 /// The operators of a filter with their words. Of two that begin alike, the longer one is first.
@@ -36,7 +36,7 @@ pub(super) fn emptiness(path: &str, is_empty: bool) -> String {
     }
 }
 
-/// The filter that compares dates or times with the span of all that begin with `start`.
+/// The filter that compares days or times of day, which have no zone, with all that begin with `start`.
 ///
 /// `~` sorts after whatever continues a time. The bounds `0` and `A` leave out empty cells, and texts such as `n/a`.
 pub(super) fn span(path: &str, operator: &str, start: &str) -> String {
@@ -50,16 +50,14 @@ pub(super) fn span(path: &str, operator: &str, start: &str) -> String {
     }
 }
 
-/// Whether the filter of [`span`] holds for a time.
-pub(super) fn holds_in_span(time: &str, operator: &str, start: &str) -> bool {
-    let is_within = time.starts_with(start);
+/// The filter that compares times with a span. Its bounds name their zone, so they are times in a field of any class.
+pub(super) fn during(path: &str, operator: &str, span: &Span) -> String {
+    let [first, last] = span.ends.each_ref().map(|end| data::quoted(end));
     match operator {
-        "<" => time < start,
-        "<=" => time < start || is_within,
-        ">=" => time >= start,
-        ">" => time > start && !is_within,
-        "!=" => !is_within,
-        _ => is_within,
+        "<" | ">=" => format!("{path} {operator} {first}"),
+        "<=" | ">" => format!("{path} {operator} {last}"),
+        "!=" => format!("not ({path} >= {first} and {path} <= {last})"),
+        _ => format!("{path} >= {first} and {path} <= {last}"),
     }
 }
 
@@ -83,11 +81,13 @@ pub(super) fn untyped(path: &str, operator: &str, typed: &str) -> Result<String,
     let is_code = typed.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'+' | b' '));
     let number = number(typed).ok().filter(|number| !is_code && number != typed);
     match operator {
-        "<" | "<=" | ">" | ">=" => match typed.split_once(' ') {
-            _ if !typed::days(typed).is_empty() => Ok(span(path, operator, &typed::span(typed)?.start)),
-            Some((day, _)) if !typed::days(day).is_empty() => Err(Unreadable(
-                "is compared as a time only in the table of a class. Write a day such as 2027-01-31".to_owned(),
-            )),
+        "<" | "<=" | ">" | ">=" => match typed.split_once([' ', 'T', '[']) {
+            _ if !typed::days(typed).is_empty() => {
+                Ok(span(path, operator, &typed::span(typed)?.start))
+            }
+            Some((day, _)) if !typed::days(day).is_empty() => {
+                Ok(during(path, operator, &typed::span(typed)?))
+            }
             _ => match typed::two_meanings(typed, ',') {
                 Some(doubt) => Err(doubt),
                 None => Ok(number.map_or(plain, |number| format!("{path} {operator} {number}"))),
@@ -95,7 +95,9 @@ pub(super) fn untyped(path: &str, operator: &str, typed: &str) -> Result<String,
         },
         "=" | "!=" => {
             let other = match (&typed::days(typed)[..], number) {
-                ([day], _) => format!(r#"{path} = "{day}" or {path} ^= "{day}T" or {path} ^= "{day} ""#),
+                ([day], _) => {
+                    format!(r#"{path} = "{day}" or {path} ^= "{day}T" or {path} ^= "{day} ""#)
+                }
                 (_, Some(number)) => format!("{path} = {number}"),
                 _ => return Ok(plain),
             };

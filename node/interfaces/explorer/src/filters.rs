@@ -2,14 +2,22 @@
 
 use std::{fmt::Write, str::FromStr};
 
+use axum::{extract::Request, http::Uri};
 use cairn_api::pages::{ApiError, QueryParameters, parse_moment, parse_public_key};
 use cairn_api_types::time::{Moment, Zone};
 use cairn_base::text::bare;
 use cairn_ledger::{class, ids::PublicKey};
 use cairn_search::{PageToken, Selection};
-use maud::{Markup, html};
 
-use crate::reader::Reader;
+use crate::{paging::Trail, reader::Reader};
+
+/// The beginnings of the parameters that mail programs and social networks add to links, besides their ids of clicks. Any
+/// other unknown parameter is refused, because a page without it may not be what was asked.
+#[rustfmt::skip]
+const TRACKING: [&str; 25] = [
+    "utm_", "mtm_", "pk_", "mc_", "ml_", "hsa_", "_hs", "__hs", "_ga", "_gl", "_kx", "gad_", "gbraid", "wbraid", "srsltid",
+    "igsh", "mibextid", "mkt_tok", "li_fat_id", "trk", "ref_", "ck_subscriber_id", "oly_", "vero_", "sfnsn",
+];
 
 /// From one day or instant to another, including both.
 #[derive(Clone, Copy)]
@@ -23,7 +31,7 @@ pub(super) struct Period {
 impl Period {
     pub(super) fn of(parameters: &QueryParameters) -> Result<Self, ApiError> {
         let zone: Option<Zone> =
-            parsed(parameters, "zone", "a zone such as Europe/Paris, or an offset such as +01:00")?;
+            parsed(parameters, "zone", "a name such as Europe/Paris, or an offset such as +01:00")?;
         let [since, until] = ["since", "until"]
             .map(|name| given(parameters, name).map(|it| parse_moment(name, it, zone)).transpose());
         let since = since?;
@@ -55,21 +63,40 @@ impl Period {
         self.until.map(|it| it.last_ms)
     }
 
-    pub(super) fn fields(self) -> Markup {
-        html! {
-            label { "First day" (self.field("since", self.since, self.since_ms())) }
-            label { "Last day" (self.field("until", self.until, self.until_ms())) }
-            label { "Time zone" input name="zone" value=(self.zone.to_string()) placeholder="Europe/Paris" spellcheck="false"; }
-        }
+    /// Its ends and its zone, as a form shows them. A day of another zone is shown as an instant.
+    pub(super) fn texts(self) -> [String; 3] {
+        let text = |end: Option<Moment>, ms: Option<u64>| {
+            let is_day =
+                end.is_none_or(|it| it.is_day && it.zone.unwrap_or(Zone::UTC) == self.zone);
+            let time = ms.map(|ms| self.zone.at(ms));
+            time.map(|it| if is_day { it.day() } else { it.to_string() }).unwrap_or_default()
+        };
+        [
+            text(self.since, self.since_ms()),
+            text(self.until, self.until_ms()),
+            self.zone.to_string(),
+        ]
     }
+}
 
-    /// A field for dates holds neither an instant nor a day of another zone.
-    fn field(self, name: &str, end: Option<Moment>, ms: Option<u64>) -> Markup {
-        let is_day = end.is_none_or(|it| it.is_day && it.zone.unwrap_or(Zone::UTC) == self.zone);
-        let value =
-            ms.map(|ms| self.zone.at(ms)).map(|it| if is_day { it.day() } else { it.to_string() });
-        html! { input type=(if is_day { "date" } else { "text" }) name=(name) value=[value]; }
+/// The request for a page without the parameters of [`TRACKING`].
+pub(super) async fn without_tracking(mut request: Request) -> Request {
+    let is_own = |pair: &&str| {
+        let name = pair.split('=').next().unwrap_or_default();
+        let is_click =
+            name.ends_with("clid") || name.ends_with("clkid") || name == "ref" || name == "si";
+        !is_click && !TRACKING.iter().any(|start| name.starts_with(start))
+    };
+    let uri = request.uri();
+    let pairs = || uri.query().unwrap_or_default().split('&');
+    if pairs().all(|pair| is_own(&pair)) {
+        return request;
     }
+    let target = format!("{}?{}", uri.path(), Vec::from_iter(pairs().filter(is_own)).join("&"));
+    if let Ok(uri) = target.parse::<Uri>() {
+        *request.uri_mut() = uri;
+    }
+    request
 }
 
 /// A public key or an address.
@@ -98,10 +125,7 @@ pub(super) fn class(parameters: &QueryParameters) -> Result<Option<String>, ApiE
 
 /// The row after which a list continues.
 pub(super) fn mark(parameters: &QueryParameters) -> Result<Option<PageToken>, ApiError> {
-    parameters
-        .text("after")
-        .map(|text| hex::decode(text).map(PageToken).map_err(|_| ApiError::Cursor))
-        .transpose()
+    Trail::of(parameters, "after").page_token()
 }
 
 /// Fails for a path that is spelled as in a refusal, so that it does not look like one without matches.
@@ -124,7 +148,13 @@ pub(super) fn repeated(parameters: &QueryParameters, names: &[&str]) -> String {
 
 /// Any text as the value of a parameter.
 pub(super) fn escaped(text: &str) -> String {
-    Vec::from_iter(text.bytes().map(|byte| format!("%{byte:02X}"))).concat()
+    let spelled = text.bytes().map(|byte| match byte {
+        b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'.' | b'-' | b'_' => {
+            char::from(byte).to_string()
+        }
+        _ => format!("%{byte:02X}"),
+    });
+    spelled.collect()
 }
 
 fn given<'p>(parameters: &'p QueryParameters, name: &str) -> Option<&'p str> {

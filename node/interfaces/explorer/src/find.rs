@@ -1,4 +1,4 @@
-//! The search box: ids, also short ones, keys, heights, classes, hashes of files, words, numbers and conditions.
+//! The search box: ids and keys, also short ones, names, heights, classes, hashes of files, words, numbers and conditions.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -13,7 +13,8 @@ use axum::{
 use cairn_api::{
     Api, ApiState,
     pages::{
-        ApiError, KnownStatus, QueryParameters, newest_searchable_height, parse_number, read_status,
+        ApiError, KnownStatus, QueryParameters, Readable, newest_searchable_height, parse_number,
+        read_status,
     },
     reads::stored::StoredTransaction,
 };
@@ -21,19 +22,22 @@ use cairn_api_types::address::{AddressError, parse_key};
 use cairn_base::text::{bare, is_blank};
 use cairn_ledger::{
     block::Place,
-    ids::{Hash, Height, TransactionId},
+    ids::{Hash, Height, PublicKey, TransactionId},
+    json::{self, Strictness, Value},
     link::{MoveState, voucher_id},
+    terms::Subject,
     transaction::Operation,
 };
 use cairn_query::{At, Decision, Query, StoreError};
-use cairn_search::{Collection, Filter, IdPrefix, Label, Rows, Selection};
+use cairn_search::{Collection, Filter, IdPrefix, Label, Rows, Selection, Words};
 use maud::{Markup, html};
 
 use crate::{
     PATH, Page, conditions, data,
     event::Events,
     filters,
-    layout::count,
+    forms::{self, Mistake},
+    layout::{self, count},
     lines, links,
     reader::{self, Reader},
     records, respond,
@@ -44,10 +48,25 @@ use crate::{
 const RESULTS: usize = 100;
 
 pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
-    match find(&api, &uri).await {
+    let asked = match QueryParameters::parse_and_wait(&api, &uri, &["q"]).await {
+        Ok(parameters) => {
+            parameters.text("q").unwrap_or_default().trim_matches(is_blank).to_owned()
+        }
+        Err(failure) => return respond(&api, Err(failure)),
+    };
+    match find(&api, asked.clone()).await {
         Ok(Found::Path(path)) => Redirect::to(&path).into_response(),
         Ok(Found::Page(page)) => respond(&api, Ok(page)),
-        Err(failure) => respond(&api, Err(failure)),
+        Err(failure) => match Mistake::of(&failure) {
+            Some(mistake) => {
+                let content = html! { h1 { "Search" } (mistake.shown()) };
+                forms::refused(
+                    &api,
+                    Page { asked, ..Page::new("Search", api.query.height(), content) },
+                )
+            }
+            None => respond(&api, Err(failure)),
+        },
     }
 }
 
@@ -57,9 +76,7 @@ enum Found {
     Page(Page),
 }
 
-async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
-    let parameters = QueryParameters::parse_and_wait(api, uri, &["q"]).await?;
-    let asked = parameters.text("q").unwrap_or_default().trim_matches(is_blank).to_owned();
+async fn find(api: &Arc<Api>, asked: String) -> Result<Found, ApiError> {
     if asked.is_empty() {
         return Ok(Found::Path(PATH.to_owned()));
     }
@@ -87,18 +104,19 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
         return Ok(Found::Path(format!("{PATH}/blocks/{height}")));
     }
     newest_searchable_height(api).await?;
-    reader::page(api, api.query.height(), move |reader| listed(reader, asked))
+    let keys = by_short_key(api, &asked).await?;
+    reader::page(api, api.query.height(), move |reader| listed(reader, asked, keys))
         .await
         .map(Found::Page)
 }
 
-fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
+fn listed(reader: &mut Reader, asked: String, keys: Vec<PublicKey>) -> Result<Page, ApiError> {
     let Results { places, is_complete } = results(reader, &asked)?;
     // The search of words has no height, so it can find later transactions.
     reader.height = places.iter().map(|it| it.height).fold(reader.height, Height::max);
     let height = reader.height;
-    let Lines { present, earlier } = lines_of(reader, &places, &asked)?;
-    let found = present.len() + earlier.len();
+    let Lines { accounts, exact, others, earlier } = lines_of(reader, &places, keys, &asked)?;
+    let found = accounts.len() + exact.len() + others.len() + earlier.len();
     let block = block_named(&asked, height);
     let class = reader.query().class(&asked.to_lowercase(), None, height)?;
     let content = html! {
@@ -119,7 +137,18 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
         @if let Some(value) = reading(&asked) { p { "The value is read as " (value) "." } }
         @if let Some(height) = block { p { a href={ "/explorer/blocks/" (height) } { "Block " (height) } } }
         @if let Some(class) = class { p { a href={ "/explorer/classes/" (class.name) } { "Class " (class.name) } } }
-        ul.lines { @for line in &present { (line) } }
+        @if !exact.is_empty() {
+            h2 { "With exactly this value" }
+            ul.lines { @for line in &exact { (line) } }
+        }
+        @if !accounts.is_empty() {
+            h2 { "Accounts" }
+            ul.lines { @for key in &accounts { li { span.what { (reader.key_with_source(key)) } } } }
+        }
+        @if !others.is_empty() {
+            @if exact.len() + accounts.len() > 0 { h2 { "Other results" } }
+            ul.lines { @for line in &others { (line) } }
+        }
         @if !earlier.is_empty() {
             h2 { "Outdated revisions" }
             p.muted { "These records have other data now." }
@@ -127,7 +156,7 @@ fn listed(reader: &mut Reader, asked: String) -> Result<Page, ApiError> {
         }
         @if found == 0 {
             p.muted {
-                "Whole words and numbers are searched, in the present data of assets and in metadata; so are whole keys and addresses, the first 8 or more digits of an id, "
+                "Whole words and numbers are searched, in the present data of assets and in metadata; so are names, addresses, keys and their short forms, the first 8 or more digits of an id, "
                 "and the SHA-256 of an attached file. Conditions "
                 "find more: " code { "asset.serial ^= \"WVW\"" } " for a beginning, "
                 code { "asset.price < 300" } " for a range, " code { "metadata.order = 1003" } " for transactions. "
@@ -147,8 +176,9 @@ fn reading(asked: &str) -> Option<String> {
     {
         return None;
     }
-    let day = typed::days(value).pop().map(|day| format!("the day {day}"));
-    day.or_else(|| Some(format!("the number {}", typed::number(value).ok()?)))
+    let span = typed::span(value).ok();
+    span.map(|span| span.in_words(span.has_time() || value.contains('[')))
+        .or_else(|| Some(format!("the number {}", typed::number(value).ok()?)))
 }
 
 fn on_other_shards(reader: &Reader, asked: &str) -> Result<Markup, ApiError> {
@@ -165,16 +195,31 @@ fn block_named(asked: &str, tip: Height) -> Option<Height> {
     parse_number(digits).map(Height).filter(|it| it.0 > 0 && *it <= tip)
 }
 
-/// The assets that have the text as a unique value come first, and earlier revisions last.
-fn lines_of(reader: &Reader, places: &[Place], asked: &str) -> Result<Lines, ApiError> {
+/// The statement that gives a key its name stands for that account, and is added to `accounts`.
+fn lines_of(
+    reader: &Reader,
+    places: &[Place],
+    mut accounts: Vec<PublicKey>,
+    asked: &str,
+) -> Result<Lines, ApiError> {
     let mut events = Events::default();
     let mut holders_by_class = HashMap::new();
     let mut holders = Vec::new();
+    let mut equal = Vec::new();
     let mut others = Vec::new();
     let mut earlier = Vec::new();
     for place in places {
         let stored = StoredTransaction::read(reader.query(), *place, None)?;
         let asset = stored.asset();
+        if let Some(Subject::Key(key)) = stored.terms.about
+            && reader
+                .names
+                .of(reader, &key.to_string())
+                .is_some_and(|name| name.statement == stored.id)
+        {
+            accounts.push(key);
+            continue;
+        }
         let (is_present, is_outdated) = match stored.register.revision_number() {
             Some(number) => {
                 let is_last = number == records::count(reader, asset, reader.height)?;
@@ -194,19 +239,71 @@ fn lines_of(reader: &Reader, places: &[Place], asked: &str) -> Result<Lines, Api
         if !holders_by_class.contains_key(&name) {
             holders_by_class.insert(name.clone(), by_unique_value(reader.query(), &name)?);
         }
-        let list =
-            if holders_by_class[&name].contains(&asset) { &mut holders } else { &mut others };
+        let list = if holders_by_class[&name].contains(&asset) {
+            &mut holders
+        } else if has_text(reader, &asset, asked)? {
+            &mut equal
+        } else {
+            &mut others
+        };
         list.push(lines::asset(reader, *place)?);
     }
-    holders.append(&mut others);
-    holders.retain(|line| !line.0.is_empty());
-    earlier.retain(|line| !line.0.is_empty());
-    Ok(Lines { present: holders, earlier })
+    holders.append(&mut equal);
+    for list in [&mut holders, &mut others, &mut earlier] {
+        list.retain(|line| !line.0.is_empty());
+    }
+    Ok(Lines { accounts, exact: holders, others, earlier })
+}
+
+/// Whether a field of an asset's present data is this text, in any case.
+fn has_text(reader: &Reader, asset: &TransactionId, asked: &str) -> Result<bool, ApiError> {
+    fn is_within(value: &Value<'_>, text: &str) -> bool {
+        match value {
+            Value::Array(elements) => elements.iter().any(|element| is_within(element, text)),
+            Value::Object(members) => members.iter().any(|(_, member)| is_within(member, text)),
+            other => other.as_str().is_some_and(|own| own.to_lowercase() == text),
+        }
+    }
+    let asset = match reader.present(asset) {
+        Err(ApiError::Pruned(_)) => return Ok(false),
+        found => found?,
+    };
+    let data = asset.data.as_ref().map(|it| json::parse(it.get().as_bytes(), Strictness::Lenient));
+    Ok(data.and_then(Result::ok).is_some_and(|data| is_within(&data, &asked.to_lowercase())))
+}
+
+/// The accounts whose keys pages show as this text, such as `4zvwRj…Wq3k`.
+async fn by_short_key(api: &Arc<Api>, asked: &str) -> Result<Vec<PublicKey>, ApiError> {
+    let short = bare(asked).replace("...", "…");
+    let parts = short.split_once('…').filter(|(start, end)| start.len() == 6 && end.len() == 4);
+    let Some((start, _)) = parts.filter(|_| Readable::current().is_everything()) else {
+        return Ok(Vec::new());
+    };
+    // The keys of one length that begin alike are neighbours. `1` and `z` are the first and the last digit of base58.
+    let ranges = Vec::from_iter((41..=44_usize).filter_map(|length| {
+        let [first, last] = [format!("{start:1<length$}"), format!("{start:z<length$}")];
+        first.parse::<PublicKey>().ok().zip(last.parse::<PublicKey>().ok())
+    }));
+    if ranges.is_empty() {
+        return Ok(Vec::new());
+    }
+    let found = api.read_accounts(api.query.height(), move |accounts| {
+        let lists = ranges.iter().map(|(first, last)| accounts.keys_between(first, last, RESULTS));
+        lists.collect::<Result<Vec<_>, _>>()
+    });
+    let mut keys = found.await?.concat();
+    keys.retain(|key| layout::shortened(&key.to_string()) == short);
+    keys.sort_unstable();
+    keys.dedup();
+    Ok(keys)
 }
 
 /// The results as lines of lists.
 struct Lines {
-    present: Vec<Markup>,
+    accounts: Vec<PublicKey>,
+    /// The assets with the text as a unique value, and then those with it as another value.
+    exact: Vec<Markup>,
+    others: Vec<Markup>,
     /// Revisions that later ones have replaced.
     earlier: Vec<Markup>,
 }
@@ -317,7 +414,8 @@ impl Results {
                 Err(ApiError::TooMuch(_)) => self.is_complete = false,
                 added => added?,
             }
-            let found = reader.api.search.text(collection, asked, RESULTS)?.found;
+            let found =
+                reader.api.search.text(collection, Words::with_codes(asked), RESULTS)?.found;
             self.places.extend(found.places);
             self.is_complete &= found.is_complete;
         }

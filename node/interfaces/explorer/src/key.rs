@@ -15,11 +15,13 @@ use cairn_ledger::{
     register::Series,
     terms::Subject,
 };
-use cairn_search::{Label, PageToken, Row, Rows, Selection};
+use cairn_search::{Label, Row, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, acts, attestations, effect, filters, holdings, layout, links, movements, passport,
+    Page, acts, attestations, effect, holdings, layout, links, movements,
+    paging::Trail,
+    passport,
     reader::{self, Reader},
     respond,
 };
@@ -45,9 +47,9 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
     let owner = parse_key_in_path(key)?;
     let height = assets::resolve_height(api, parameters.height("as_of")?).await?;
     if let Some(all) = parameters.boolean("all")? {
-        let after = filters::mark(&parameters)?;
+        let trail = Trail::of(&parameters, "after");
         return reader::page(api, height, move |reader| {
-            Ok(framed(reader, owner, &html! {}, &outputs(reader, owner, all, after)?))
+            Ok(framed(reader, owner, &html! {}, &outputs(reader, owner, all, &trail)?))
         })
         .await;
     }
@@ -151,14 +153,14 @@ fn outputs(
     reader: &Reader,
     owner: PublicKey,
     all: bool,
-    after: Option<PageToken>,
+    trail: &Trail,
 ) -> Result<Markup, ApiError> {
     let selection = Selection {
         owner: Some(owner),
         labels: vec![Label::Kind(AssetKind::Asset)],
         spent: (!all).then_some(false),
         descending: true,
-        after,
+        after: trail.page_token()?,
         most: ROWS,
         ..Selection::all(Rows::Outputs, reader.height)
     };
@@ -172,10 +174,8 @@ fn outputs(
                 tbody { @for row in &page.rows { (output(reader, row)?) } }
             }
         }
+        (trail.links(&format!("?all={all}&"), reader.height, page.next.map(|token| hex::encode(token.0)), ["Previous", "More"]))
         p.pages {
-            @if let Some(PageToken(mark)) = page.next {
-                a href={ "?all=" (all) "&after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "More" }
-            }
             a href={ "?all=" (!all) } { @if all { "Only unspent ones" } @else { "Also what it has spent" } }
             a href={ "/explorer/keys/" (owner) } { "Balances" }
         }

@@ -11,7 +11,7 @@
 //! | `table`, `activity`, `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
 //! | `endorsement`, `past` | who vouches for an asset; the notice of an earlier state |
 //! | `passport`, `acts`, `register` | what stops an asset or a key; freezes and handovers; the rules of a register in words |
-//! | `layout`, `filters`, `conditions`, `typed`, `prefix` | the frame, the parameters of forms, typed comparisons and their values, relative links |
+//! | `layout`, `forms`, `filters`, `conditions`, `typed`, `paging`, `prefix` | the frame, forms and their parameters, typed comparisons and their values, links between pages, relative links |
 //!
 //! Data that clients wrote into the ledger is always treated as text: in pages, links and file names.
 
@@ -52,6 +52,7 @@ mod event;
 mod federation;
 mod filters;
 mod find;
+mod forms;
 mod holdings;
 mod home;
 mod key;
@@ -63,6 +64,7 @@ mod lists;
 mod movements;
 mod moves;
 mod names;
+mod paging;
 mod passport;
 mod past;
 mod prefix;
@@ -201,8 +203,13 @@ fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
             ("/explorer/try", get(trial::page)),
         ]);
     }
-    let router =
-        pages.into_iter().fold(router, |router, (path, page)| add_route(router, path, page));
+    let router = pages.into_iter().fold(router, |router, (path, page)| {
+        add_route(
+            router,
+            path,
+            page.route_layer(axum::middleware::map_request(filters::without_tracking)),
+        )
+    });
     router.route("/explorer/files/{name}", get(file)).route("/", get(root))
 }
 

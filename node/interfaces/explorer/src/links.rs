@@ -19,7 +19,8 @@ use cairn_search::{Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, data, filters, layout, lists,
+    Page, data, layout, lists,
+    paging::Trail,
     reader::{self, Reader},
     respond,
 };
@@ -128,21 +129,20 @@ pub(super) fn warning(reader: &Reader, link: &Link) -> Markup {
 
 async fn page(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["after", "as_of"]).await?;
-    let after = filters::mark(&parameters)?;
+    let trail = Trail::of(&parameters, "after");
     let height = resolve_height(api, parameters.height("as_of")?).await?;
     reader::page(api, height, move |reader| {
         let link = reader.query().in_registry(|registry, view| registry.link_named(view, &name))?;
         let link = link.ok_or(ApiError::NotFound)?;
         let labels = vec![Label::Move(link.chain)];
-        let moves =
-            Selection { labels, after, most: ROWS, ..Selection::all(Rows::Transactions, height) };
+        let moves = Selection { labels, most: ROWS, ..Selection::all(Rows::Transactions, height) };
         let title = format!("Link to {name}");
         let content = html! {
             h1 { (title) }
             (warning(reader, &link))
             (facts(reader, &link)?)
             h2 { "Moves" }
-            (lists::newest(reader, moves, "?")?)
+            (lists::newest(reader, moves, "?", &trail)?)
             p.pages { a href={ "/api/v2/links/" (name) } { "As JSON" } }
         };
         Ok(Page::new(title, height, content))

@@ -10,13 +10,15 @@ use cairn_api::{
 };
 use cairn_api_types::AssetKind;
 use cairn_ledger::ids::TransactionId;
-use cairn_search::{Filter, Label, PageToken, Rows, Selection};
+use cairn_search::{Filter, Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
     Page,
     filters::{self, Period},
+    forms::Form,
     lines,
+    paging::Trail,
     reader::{self, Reader},
     respond,
 };
@@ -27,24 +29,48 @@ const ROWS: usize = 50;
 const FILTERS: [&str; 6] = ["class", "issuer", "parent", "since", "until", "zone"];
 
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
-    respond(&api, list(&api, &uri, Rows::Assets).await)
+    page(&api, &uri, Rows::Assets, "Assets").await
 }
 
 pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
-    respond(&api, list(&api, &uri, Rows::Transactions).await)
+    page(&api, &uri, Rows::Transactions, "Transactions").await
 }
 
 pub(super) async fn revisions(State(api): ApiState, uri: Uri) -> Response {
-    respond(&api, list(&api, &uri, Rows::Revisions).await)
+    page(&api, &uri, Rows::Revisions, "Revisions").await
 }
 
-async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::parse_and_wait(
-        api,
-        uri,
-        &[&FILTERS[..], &["filter", "after", "as_of"]].concat(),
-    )
-    .await?;
+async fn page(api: &Arc<Api>, uri: &Uri, rows: Rows, title: &'static str) -> Response {
+    let known = [&FILTERS[..], &["filter", "after", "as_of"]].concat();
+    let parameters = match QueryParameters::parse_and_wait(api, uri, &known).await {
+        Ok(parameters) => parameters,
+        Err(failure) => return respond(api, Err(failure)),
+    };
+    match list(api, parameters.clone(), rows, title).await {
+        Ok(page) => respond(api, Ok(page)),
+        Err(failure) => Form::of(&parameters).refuse(api, failure, title, form),
+    }
+}
+
+fn form(form: Form<'_>) -> Markup {
+    html! {
+        form.filters {
+            (form.period())
+            label { (form.text("class", None)) }
+            label { (form.text("issuer", None)) }
+            label.wide { (form.text("filter", Some("asset.price < 300"))) }
+            (form.hidden("parent"))
+            button { "Show" }
+        }
+    }
+}
+
+async fn list(
+    api: &Arc<Api>,
+    parameters: QueryParameters,
+    rows: Rows,
+    title: &'static str,
+) -> Result<Page, ApiError> {
     let period = Period::of(&parameters)?;
     let class = filters::class(&parameters)?;
     let issuer = filters::key(&parameters, "issuer")?;
@@ -65,7 +91,7 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
         let labels = [
             // A class can be one of statements.
             (rows == Rows::Assets && class.is_none()).then_some(Label::Kind(AssetKind::Asset)),
-            class.clone().map(Label::Class),
+            class.map(Label::Class),
             issuer.map(Label::Issuer),
             parent.map(Label::Parent),
         ];
@@ -77,43 +103,32 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
                 period.until_ms(),
                 height,
             )?,
-            after: filters::mark(&parameters)?,
-            most: ROWS,
+                        most: ROWS,
             ..Selection::all(rows, height)
         };
         apply_types(reader.query(), &reader.api.search, &mut selection, height)?;
-        let title = match rows {
-            Rows::Assets => "Assets",
-            Rows::Revisions => "Revisions",
-            _ => "Transactions",
-        };
         let repeated = condition.as_ref().map(|it| format!("filter={}&", filters::escaped(it)));
         let address = filters::repeated(&parameters, &FILTERS) + &repeated.unwrap_or_default();
         let content = html! {
             h1 { (title) }
             @if let Some(parent) = &parent { p { "Made from " (reader.asset(parent)?) "." } }
             @if period.until_ms().is_some() && height < reader.query().height() { p.notice { "This is the state at the end of the period." } }
-            form.filters {
-                (period.fields())
-                label { "Class" input name="class" value=[&class] spellcheck="false"; }
-                label { "Key of the issuer" input name="issuer" value=[issuer] spellcheck="false"; }
-                label.wide { "Condition" input name="filter" value=[&condition] placeholder="asset.price < 300" spellcheck="false"; }
-                @if let Some(parent) = parent { input type="hidden" name="parent" value=(parent); }
-                button { "Show" }
-            }
-            (newest(reader, selection, &address)?)
+            (form(Form::of(&parameters)))
+            (newest(reader, selection, &address, &Trail::of(&parameters, "after"))?)
         };
         Ok(Page::new(title, height, content))
     })
     .await
 }
 
-/// The newest rows of a selection. `address` begins the link to older ones, and ends with `?` or `&`.
+/// The newest rows of a selection. `address` begins the links to other pages, and ends with `?` or `&`.
 pub(super) fn newest(
     reader: &Reader,
     selection: Selection,
     address: &str,
+    trail: &Trail,
 ) -> Result<Markup, ApiError> {
+    let selection = Selection { after: trail.page_token()?, ..selection };
     let has_assets = selection.rows == Rows::Assets;
     let Some(page) = reader.select(Selection { descending: true, ..selection.clone() })? else {
         return Ok(reader.not_searched("Lists"));
@@ -126,8 +141,6 @@ pub(super) fn newest(
         @if page.rows.is_empty() { p { "There are none" @if page.next.is_some() { " on this page" } "." } }
         @else if has_assets { ul.lines { @for row in &page.rows { (lines::asset(reader, row.place)?) } } }
         @else { (lines::list(reader, &page.rows.iter().map(|row| row.place).collect::<Vec<_>>())?) }
-        @if let Some(PageToken(mark)) = page.next {
-            p.pages { a href={ (address) "after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "Older" } }
-        }
+        (trail.links(address, reader.height, page.next.map(|token| hex::encode(token.0)), ["Newer", "Older"]))
     })
 }

@@ -30,8 +30,10 @@ use crate::{
     Page, acts,
     event::{self, Events},
     filters::{self, Period},
+    forms::Form,
     holdings::APART,
     layout, links,
+    paging::Trail,
     reader::{self, Reader},
     respond,
 };
@@ -41,6 +43,11 @@ const ROWS: usize = 100;
 
 /// A page ends early when its transactions have so many bytes.
 const BYTES_MAX: usize = 4 << 20;
+
+/// The parameters that its form sends, besides `as_of`.
+const FILTERS: [&str; 4] = ["asset", "since", "until", "zone"];
+
+const TITLE: &str = "Account statement";
 
 /// Counterparties of a row.
 const PARTIES: usize = 2;
@@ -53,6 +60,8 @@ struct Scope {
     period: Period,
     /// The height of all its pages.
     as_of: Height,
+    /// Whether the chain has later blocks, which it leaves out.
+    is_past: bool,
     /// The last block before the period.
     opening: Height,
     /// The last block before the end of the period.
@@ -70,7 +79,9 @@ impl Scope {
         let owner = parse_key_in_path(key)?;
         let asset = filters::parsed(parameters, "asset", "the id of an asset")?;
         let period = Period::of(parameters)?;
-        let as_of = assets::resolve_height(api, parameters.height("as_of")?).await?;
+        let wanted = parameters.height("as_of")?;
+        let as_of = assets::resolve_height(api, wanted).await?;
+        let is_past = wanted.is_some() && as_of < api.query.height();
         let answer = api.read(move |query| {
             let last = |time_ms| query.heights_between(None, time_ms, as_of).map(|it| *it.end());
             let before = period.since_ms().unwrap_or_default().saturating_sub(1);
@@ -80,7 +91,7 @@ impl Scope {
                 Some(id) if assets::creation_place(query, &id, as_of)?.is_none() => {
                     Err(missing_asset_error(query, id, as_of))
                 }
-                _ => Ok(Self { owner, asset, period, as_of, opening, closing }),
+                _ => Ok(Self { owner, asset, period, as_of, is_past, opening, closing }),
             };
             Ok(At { height: as_of, found })
         });
@@ -138,24 +149,37 @@ pub(super) async fn page(
     PathSegment(key): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(&api, statement(&api, &key, &uri).await)
+    let known = [&FILTERS[..], &["as_of", "from"]].concat();
+    let parameters = match QueryParameters::parse_and_wait(&api, &uri, &known).await {
+        Ok(parameters) => parameters,
+        Err(failure) => return respond(&api, Err(failure)),
+    };
+    match statement(&api, &key, parameters.clone()).await {
+        Ok(page) => respond(&api, Ok(page)),
+        Err(failure) => refuse(&api, &key, &parameters, failure),
+    }
 }
 
-async fn statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::parse_and_wait(
-        api,
-        uri,
-        &["asset", "since", "until", "zone", "as_of", "from"],
-    )
-    .await?;
+/// The answer to a failure of the page or of its download.
+fn refuse(api: &Api, key: &str, parameters: &QueryParameters, failure: ApiError) -> Response {
+    let Ok(owner) = parse_key_in_path(key) else { return respond(api, Err(failure)) };
+    let chosen = parameters.text("asset").and_then(|text| text.parse::<TransactionId>().ok());
+    let option = html! { @if let Some(id) = chosen { option value=(id) selected { "Asset " (layout::short_id(&id)) } } };
+    let shown =
+        |sent| html! { p { (layout::key(&owner.to_string())) } (form(sent, owner, &option)) };
+    Form::of(parameters).refuse(api, failure, TITLE, shown)
+}
+
+async fn statement(
+    api: &Arc<Api>,
+    key: &str,
+    parameters: QueryParameters,
+) -> Result<Page, ApiError> {
     let scope = Scope::of(api, key, &parameters).await?;
-    let from = parameters.height("from")?.map(|it| it.0);
+    let trail = Trail::of(&parameters, "from");
+    let from = trail.number()?;
     let mut statement = reader::available(scope.read(api, from, ROWS).await)?;
-    let query = format!(
-        "{}as_of={}",
-        filters::repeated(&parameters, &["asset", "since", "until", "zone"]),
-        scope.as_of
-    );
+    let address = filters::repeated(&parameters, &FILTERS);
     reader::page(api, scope.as_of, move |reader| {
         let mut rows = Vec::new();
         if let Some(AccountStatement { movements, .. }) = &mut statement {
@@ -163,43 +187,46 @@ async fn statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiErro
             movements.truncate(rows.len());
         }
         let content = html! {
-            h1 { "Account statement" }
+            h1 { (TITLE) }
             p { (reader.key(&scope.owner)) }
             @if let Some(statement) = &statement {
-                (form(reader, scope, statement)?)
-                @if scope.closing == scope.as_of { p.muted { "It ends with " (layout::block(scope.as_of)) ". Later blocks can still fall into this period." } }
+                (form(Form::of(&parameters), scope.owner, &asset_options(reader, scope, statement)?))
+                @if scope.closing == scope.as_of { p.muted { "It ends with " (layout::block(scope.as_of)) ". Later blocks can still fall into this period." @if scope.is_past { " " a href=(address) { "Include them" } } } }
                 h2 { "Balances" }
                 (balances(reader, statement)?)
                 h2 { "Movements" @if from.is_some() { ", continued" } }
                 (table(reader, &rows, scope.period.zone)?)
-                @if let Some(next) = statement.movements.next {
-                    p { "The period has " a href={ (query) "&from=" (next) } rel="next" { "more movements" } "." }
-                }
-                p.pages {
-                    a.button href={ "/explorer/keys/" (scope.owner) "/statement.csv" (query) } { "Download as CSV" }
-                    button type="button" data-print hidden { "Print" }
-                }
+                @if statement.movements.next.is_some() { p { "The period has more movements." } }
+                (trail.links(&address, scope.as_of, statement.movements.next.map(|next| next.to_string()), ["Earlier movements", "More movements"]))
+                p.pages { button type="button" data-print hidden { "Print" } }
             } @else { (reader::not_indexed("Balances and movements")) }
         };
-        Ok(Page::new("Account statement", scope.as_of, content))
+        Ok(Page::new(TITLE, scope.as_of, content))
     })
     .await
 }
 
-fn form(reader: &Reader, scope: Scope, statement: &AccountStatement) -> Result<Markup, ApiError> {
-    Ok(html! {
-        form.filters {
-            (scope.period.fields())
-            label.wide {
-                "Asset"
-                select name="asset" {
-                    option value="" { "All assets" }
-                    @for id in statement.assets() {
-                        option value=(id) selected[scope.asset == Some(id)] { (reader::label(&*reader.present(&id)?)) ", " (layout::short_id(&id)) }
-                    }
-                }
-            }
+/// Both buttons send the same values, so the file has what the form shows.
+fn form(form: Form<'_>, owner: PublicKey, assets: &Markup) -> Markup {
+    html! {
+        form.filters action={ "/explorer/keys/" (owner) "/statement" } {
+            (form.period())
+            label.wide { "Asset" select name="asset" { option value="" { "All assets" } (assets) } }
+            (form.hidden("as_of"))
             button { "Show" }
+            button formaction={ "/explorer/keys/" (owner) "/statement.csv" } { "Download as CSV" }
+        }
+    }
+}
+
+fn asset_options(
+    reader: &Reader,
+    scope: Scope,
+    statement: &AccountStatement,
+) -> Result<Markup, ApiError> {
+    Ok(html! {
+        @for id in statement.assets() {
+            option value=(id) selected[scope.asset == Some(id)] { (reader::label(&*reader.present(&id)?)) ", " (layout::short_id(&id)) }
         }
     })
 }

@@ -38,7 +38,7 @@ pub(super) struct Name {
     about: Subject,
     /// Whether other signers gave it to another key before.
     is_taken: bool,
-    statement: TransactionId,
+    pub(super) statement: TransactionId,
     signers: Vec<String>,
 }
 

@@ -39,7 +39,7 @@ pub(crate) async fn with_relative_links(path: &str, response: Response) -> Respo
     };
     // Quotation marks in the text of clients are escaped, so these are always attributes.
     let mut page = String::from_utf8_lossy(&page).into_owned();
-    for name in ["href", "src", "action"] {
+    for name in ["href", "src", "action", "formaction"] {
         page = page.replace(&format!(" {name}=\"/"), &format!(" {name}=\"{root}"));
     }
     head.headers.remove(header::CONTENT_LENGTH);

@@ -23,7 +23,9 @@ use crate::{
     effect::Effect,
     erased,
     filters::{self, Period},
+    forms::Form,
     layout,
+    paging::Trail,
     reader::{self, Reader},
     respond,
     sealed::{self, is_envelope},
@@ -201,15 +203,29 @@ fn compare<'v>(
 }
 
 pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
-    respond(&api, revisions(&api, &id, &uri).await)
+    let known = [&PERIOD[..], &["from", "as_of"]].concat();
+    let parameters = match QueryParameters::parse_and_wait(&api, &uri, &known).await {
+        Ok(parameters) => parameters,
+        Err(failure) => return respond(&api, Err(failure)),
+    };
+    match revisions(&api, &id, parameters.clone()).await {
+        Ok(page) => respond(&api, Ok(page)),
+        Err(failure) => Form::of(&parameters).refuse(&api, failure, "Revisions", form),
+    }
 }
 
-async fn revisions(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters =
-        QueryParameters::parse_and_wait(api, uri, &[&PERIOD[..], &["from", "as_of"]].concat())
-            .await?;
+fn form(form: Form<'_>) -> Markup {
+    html! { form.filters { (form.period()) button { "Show" } } }
+}
+
+async fn revisions(
+    api: &Arc<Api>,
+    id: &str,
+    parameters: QueryParameters,
+) -> Result<Page, ApiError> {
     let period = Period::of(&parameters)?;
-    let from = filters::parsed::<u32>(&parameters, "from", "a whole number")?;
+    let trail = Trail::of(&parameters, "from");
+    let from = trail.number()?.and_then(|number| u32::try_from(number).ok());
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
     let height = resolve_height(api, parameters.height("as_of")?).await?;
     reader::page(api, height, move |reader| {
@@ -223,7 +239,7 @@ async fn revisions(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError
         let content = html! {
             h1 { "Revisions" }
             p { "Of " (reader.asset(&id)?) ". The newest is first." }
-            form.filters { (period.fields()) button { "Show" } }
+            (form(Form::of(&parameters)))
             @if shown.is_empty() { p { "There are none in this period." } }
             @for number in shown {
                 @let effect = Effect::at(reader, place_of(reader, id, number)?)?;
@@ -233,9 +249,7 @@ async fn revisions(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError
                     @if number == 1 { (self::shown(reader, &revision(reader, id, 1)?)) } @else { (effect.details(reader)) }
                 }
             }
-            @if let Some(next) = numbers.next() {
-                p.pages { a href={ (filters::repeated(&parameters, &PERIOD)) "from=" (next) "&as_of=" (height) } rel="next" { "Older" } }
-            }
+            (trail.links(&filters::repeated(&parameters, &PERIOD), height, numbers.next().map(|next| next.to_string()), ["Newer", "Older"]))
         };
         Ok(Page::new("Revisions", height, content))
     })

@@ -1,44 +1,34 @@
 //! The assets of a class as a table of their fields, with filters and an order.
 
 use cairn_api::{
-    pages::{ApiError, QueryParameters},
-    reads::{
-        Measured, assets::is_circulating, catalog::find_contradiction, records::present_asset,
-    },
+    pages::ApiError,
+    reads::{Measured, assets::is_circulating, records::present_asset},
 };
 use cairn_api_types::{Asset, AssetKind, registers::AssetState};
-use cairn_ledger::{
-    class::RegisterRules,
-    json::{self, Strictness, Value},
-};
-use cairn_search::{Filter, Label, PageToken, Path, Row, Rows, Selection, SortBy};
+use cairn_ledger::json::{self, Strictness, Value};
+use cairn_search::{Path, Row, Selection};
 use maud::{Markup, html};
 
-use crate::{
-    classes, conditions, data, filters, layout, passport, reader::Reader, schema,
-    sealed::is_envelope,
-};
+use crate::{conditions, data, layout, passport, reader::Reader, sealed::is_envelope};
 
 mod bounds;
-mod decimals;
 mod download;
 mod form;
+mod request;
 mod sample;
 
-use decimals::DecimalColumns;
 pub(super) use download::csv_text;
-use form::{Asked, Failure};
+pub(super) use request::{PARAMETERS, Table};
 pub(super) use sample::Sample;
-
-/// The parameters of a table.
-pub(super) const PARAMETERS: [&str; 9] =
-    ["field", "is", "value", "filter", "decimals", "sort", "after", "as_of", "format"];
 
 /// Rows of a page.
 const ROWS: usize = 50;
 
 /// Columns of fields on a page. The CSV file has the others too.
 const COLUMNS_MAX: usize = 24;
+
+/// Fields that the form offers, and of a CSV file.
+const FIELDS_MAX: usize = 500;
 
 /// Objects at this depth are one cell, unless the schema names their fields.
 const DEPTH_MAX: usize = 3;
@@ -48,25 +38,6 @@ const CELL_CHARS_MAX: usize = 48;
 
 /// The keys that lead to a field.
 type Column = Vec<String>;
-
-/// The rows that a request selects, and their order.
-pub(super) struct Table {
-    class: String,
-    /// The text of its filter.
-    condition: Option<String>,
-    decimals: DecimalColumns,
-    /// The comparison that the form has sent.
-    asked: Option<Asked>,
-    /// How that comparison was read.
-    reading: Option<String>,
-    /// Why it or the condition is refused. Then the table has no rows.
-    pub(super) refusal: Option<String>,
-    /// Why the condition may select other rows than it is meant to.
-    doubts: Vec<String>,
-    /// A path, with a minus before it for the descending order. By default the newest row is first.
-    sort: Option<String>,
-    after: Option<PageToken>,
-}
 
 /// An asset with its present data.
 struct Line {
@@ -81,167 +52,76 @@ struct Line {
 }
 
 impl Table {
-    pub(super) fn of(class: String, parameters: &QueryParameters) -> Result<Self, ApiError> {
-        let given = |name| parameters.text(name).map(str::trim).filter(|it| !it.is_empty());
-        let operator = given("is").unwrap_or("=");
-        let needs_value = ![conditions::EMPTY.0, conditions::FILLED.0].contains(&operator);
-        let typed = if needs_value { given("value") } else { Some("") };
-        let asked = given("field").zip(typed).map(|(path, typed)| Asked {
-            path: path.to_owned(),
-            operator: operator.to_owned(),
-            typed: typed.to_owned(),
-        });
-        Ok(Self {
-            class,
-            condition: given("filter").map(str::to_owned),
-            decimals: DecimalColumns::parse(given("decimals"))?,
-            asked,
-            reading: None,
-            refusal: None,
-            doubts: Vec::new(),
-            sort: given("sort").map(str::to_owned),
-            after: filters::mark(parameters)?,
-        })
-    }
-
-    /// Completes the condition, and checks it against the types of its fields.
-    pub(super) fn checked(self, reader: &Reader) -> Result<Self, ApiError> {
-        let given = self.condition.clone();
-        let mut table = self.with_comparison(reader)?;
-        if table.refusal.is_some() || table.condition.is_none() {
-            return Ok(table);
-        }
-        let selection = table.selection(reader, ROWS)?;
-        let Some(filter) = &selection.filter else { return Ok(table) };
-        for mismatch in bounds::mismatches(reader, &table.class, filter)? {
-            if mismatch.is_certain {
-                return Ok(Self { condition: given, refusal: Some(mismatch.words), ..table });
-            }
-            table.doubts.push(mismatch.words);
-        }
-        let (version, class) = classes::version(reader, &table.class, None)?;
-        let (search, class) = (&reader.api.search, Some((&version, class)));
-        Ok(match find_contradiction(reader.query(), search, &selection, class, reader.height)? {
-            Some(contradiction) => {
-                let refusal = Some(data::visible(&format!("{}.", contradiction.why)));
-                Self { condition: given, refusal, ..table }
-            }
-            None => table,
-        })
-    }
-
-    /// Adds the comparison of the form to the condition that the form was shown with.
-    fn with_comparison(mut self, reader: &Reader) -> Result<Self, ApiError> {
-        let Some(asked) = &self.asked else { return Ok(self) };
-        let reading = match asked.read(reader, &self.class, self.declared(reader)?.0) {
-            Ok(reading) => reading,
-            Err(Failure::Refused(refusal)) => return Ok(Self { refusal: Some(refusal), ..self }),
-            Err(Failure::Api(error)) => return Err(error),
-        };
-        let added = reading.filter;
-        self.condition = Some(match self.condition {
-            Some(former) if former.to_lowercase().contains("or") || former.contains("||") => {
-                format!("({former}) and {added}")
-            }
-            Some(former) => format!("{former} and {added}"),
-            None => added,
-        });
-        self.decimals.add(reading.decimal);
-        Ok(Self { reading: Some(reading.words), ..self })
-    }
-
     /// The form, a page of rows, and the links to more.
     pub(super) fn shown(&self, reader: &Reader) -> Result<Markup, ApiError> {
         let (mut columns, rules) = self.declared(reader)?;
-        let selection = Selection { after: self.after.clone(), ..self.selection(reader, ROWS)? };
+        let mut fields = columns.clone();
+        let sample = Sample::many(reader, &self.class)?;
+        sample.data().iter().for_each(|data| add_columns(data, &[], &mut fields, FIELDS_MAX));
+        let unfiltered =
+            html! { a href={ "/explorer/classes/" (self.class) } { "Remove the filters" } };
+        if let Some(refusal) = &self.refusal {
+            return Ok(html! {
+                (self.form(&fields))
+                p.warning #refusal role="alert" { "Not filtered: " bdi { (refusal.words) } }
+                (self.active_filters())
+                p.pages { (unfiltered) }
+            });
+        }
+        let selection =
+            Selection { after: self.trail.page_token()?, ..self.selection(reader, ROWS)? };
         let Some(page) = reader.select(selection.clone())? else {
             return Ok(reader.not_searched("Its assets"));
         };
-        if page.rows.is_empty() {
-            filters::check_paths(reader, &selection)?;
-        }
         let _scope = Line::rehearse(reader, &page.rows);
         let lines = page.rows.iter().map(|row| Line::of(reader, row));
         let lines = lines.collect::<Result<Vec<_>, _>>()?;
-        lines.iter().for_each(|it| add_columns(&it.data(), &[], &mut columns, COLUMNS_MAX + 1));
-        let (one, many) = if rules.records { ("record", "records") } else { ("asset", "assets") };
-        let address = self.address(self.sort.as_deref());
-        if let Some(refusal) = &self.refusal {
-            return Ok(html! {
-                (self.form(&columns))
-                p.warning #refusal role="alert" { "Not filtered: " bdi { (refusal) } }
-            });
+        for data in lines.iter().map(Line::data) {
+            add_columns(&data, &[], &mut columns, COLUMNS_MAX + 1);
+            add_columns(&data, &[], &mut fields, FIELDS_MAX);
         }
+        let (one, many) = if rules.records { ("record", "records") } else { ("asset", "assets") };
+        let is_filtered = selection.filter.is_some();
+        let address = self.address(self.sort.as_deref(), None);
+        let next = page.next.as_ref().map(|token| hex::encode(&token.0));
         Ok(html! {
-            (self.form(&columns))
-            @if let Some(reading) = &self.reading { p #reading role="status" { "Read as: " bdi { (reading) } } }
+            (self.form(&fields))
+            (self.active_filters())
+            @if self.as_of.is_some() && reader.height < reader.query().height() {
+                p.notice { "These are the rows at " (layout::block(reader.height)) ". " a href=(address) { "Show the present ones" } }
+            }
             (reader.unseen(&selection, &page)?)
             @for doubt in &self.doubts { p.warning role="alert" { "These rows may be wrong: " bdi { (doubt) } } }
             p.pages.tools {
                 @if let Some(count) = reader.count(selection) { b { (layout::count(count, one, many)) } }
-                @if self.condition.is_some() { a href={ "/explorer/classes/" (self.class) } { "Remove the filters" } }
-                a href={ (address) "format=csv&as_of=" (reader.height) } { "Download as CSV" }
+                @if is_filtered { (unfiltered) }
+                button form="filters" name="format" value="csv" { "Download as CSV" }
                 @if reader.api.settings.access.settings().explorer_try { a href={ "/explorer/try?class=" (self.class) } { "Create one" } }
                 a href="#rules" { "Rules of the class" }
             }
             @if !lines.is_empty() { (self.grid(reader, &columns[..columns.len().min(COLUMNS_MAX)], &lines)) }
             @if columns.len() > COLUMNS_MAX { p.muted { "The CSV file has more fields." } }
-            @if let Some(PageToken(mark)) = page.next {
-                p.pages { a href={ (address) "after=" (hex::encode(mark)) "&as_of=" (reader.height) } rel="next" { "More rows" } }
-            }
+            (self.trail.links(&address, reader.height, next, ["Previous rows", "More rows"]))
         })
     }
 
-    /// The columns that the current version of the class names, and its rules.
-    fn declared(&self, reader: &Reader) -> Result<(Vec<Column>, RegisterRules), ApiError> {
-        let (current, _) = classes::version(reader, &self.class, None)?;
-        let rules = reader.query().rules_of_class(&self.class, current.version)?;
-        Ok((schema::paths(&current, &rules), rules))
-    }
-
-    fn selection(&self, reader: &Reader, most: usize) -> Result<Selection, ApiError> {
-        let filter = self.condition.as_deref().map(Filter::parse).transpose();
-        let path =
-            self.sort.as_deref().map(|it| Path::parse(it.trim_start_matches('-'))).transpose();
-        let path = path.map_err(|it| ApiError::Value { name: "sort", wanted: it.to_string() })?;
-        let mut selection = Selection {
-            filter: filter.map_err(|it| ApiError::Filter { at: it.at, wanted: it.wanted })?,
-            labels: vec![Label::Class(self.class.clone())],
-            sort: path.map_or(SortBy::Chain, SortBy::Field),
-            descending: self.sort.as_ref().is_none_or(|it| it.starts_with('-')),
-            most,
-            ..Selection::all(Rows::Assets, reader.height)
-        };
-        let (_, class) = classes::version(reader, &self.class, None)?;
-        self.decimals.apply(class, &mut selection)?;
-        Ok(selection)
-    }
-
-    /// The beginning of a query for its rows in an order.
-    fn address(&self, sort: Option<&str>) -> String {
-        let pair =
-            |name, value: Option<&str>| value.map(|it| format!("{name}={}&", filters::escaped(it)));
-        let decimals = self.decimals.parameter();
-        let pairs = [
-            pair("filter", self.condition.as_deref()),
-            pair("decimals", decimals.as_deref()),
-            pair("sort", sort),
-        ];
-        format!("?{}", pairs.map(Option::unwrap_or_default).concat())
-    }
-
-    fn form(&self, columns: &[Column]) -> Markup {
-        // A refused comparison stays in the form, to be corrected.
-        let refused = self.asked.as_ref().filter(|_| self.refusal.is_some());
+    /// A refused comparison stays in the form, to be corrected.
+    fn form(&self, fields: &[Column]) -> Markup {
+        let refused = self.refusal.as_ref().and_then(|refusal| refusal.asked.as_ref());
         let is_condition_refused = self.refusal.is_some() && refused.is_none();
+        let mut fields = Vec::from_iter(fields.iter().map(|it| (path_of(it), name_of(it))));
+        if let Some(asked) =
+            refused.filter(|asked| fields.iter().all(|(path, _)| *path != asked.path))
+        {
+            fields.push((asked.path.clone(), data::visible(&asked.path)));
+        }
         let operators =
             conditions::OPERATORS.into_iter().chain([conditions::EMPTY, conditions::FILLED]);
         html! {
-            form.filters.rows {
-                @if !columns.is_empty() {
-                    label { "Field" select name="field" { @for column in columns {
-                        @let path = path_of(column);
-                        option value=(path) selected[refused.is_some_and(|asked| asked.path == path)] { (name_of(column)) }
+            form #filters .filters.rows {
+                @if !fields.is_empty() {
+                    label { "Field" select name="field" { @for (path, name) in &fields {
+                        option value=(path) selected[refused.is_some_and(|asked| asked.path == *path)] { (name) }
                     } } }
                     label { "Comparison" select name="is" { @for (sign, words) in operators {
                         option value=(sign) selected[refused.is_some_and(|asked| asked.operator == sign)] { (words) }
@@ -252,13 +132,31 @@ impl Table {
                             aria-invalid=[refused.map(|_| "true")] aria-describedby=[refused.map(|_| "refusal")] autofocus[refused.is_some()];
                     }
                 }
-                label.wide.extra[self.condition.is_none() && !columns.is_empty()] {
+                label.wide.extra[self.condition.is_none() && !fields.is_empty()] {
                     "Condition" input name="filter" value=[&self.condition] placeholder="asset.price < 300" spellcheck="false"
                         aria-invalid=[is_condition_refused.then_some("true")] aria-describedby=[is_condition_refused.then_some("refusal")];
                 }
-                @if let Some(decimals) = self.decimals.parameter() { input type="hidden" name="decimals" value=(decimals); }
+                @if let Some(list) = self.comparisons_without(None) { input type="hidden" name="where" value=(list); }
                 @if let Some(sort) = &self.sort { input type="hidden" name="sort" value=(sort); }
+                @if let Some(height) = self.as_of { input type="hidden" name="as_of" value=(height); }
                 button { "Filter" }
+            }
+        }
+    }
+
+    /// The comparisons in words, each with a link that removes it.
+    fn active_filters(&self) -> Markup {
+        html! {
+            @if !self.comparisons.is_empty() {
+                div #reading .active role="status" {
+                    "Read as:"
+                    @for (at, (_, reading)) in self.comparisons.iter().enumerate() {
+                        span.filter {
+                            bdi { (reading.words) }
+                            a href=(self.link(self.sort.as_deref(), Some(at))) aria-label={ "Remove: " (reading.words) } title="Remove" { "×" }
+                        }
+                    }
+                }
             }
         }
     }
@@ -313,8 +211,8 @@ impl Table {
             Some(it) if *it == reversed => (Some("descending"), "\u{a0}↓", &path),
             _ => (None, "", &path),
         };
-        let address = self.address(Some(next));
-        html! { th aria-sort=[order] { a href=(address.trim_end_matches('&')) { bdi { (name_of(column)) } (arrow) } } }
+        let address = self.link(Some(next), None);
+        html! { th aria-sort=[order] { a href=(address) { bdi { (name_of(column)) } (arrow) } } }
     }
 }
 

@@ -3,7 +3,7 @@
 //! The importer's readers are in a later layer. They also learn a country's spelling from a whole column, and here there
 //! is a single value. So a spelling is read only if it has one meaning in all countries.
 
-use cairn_api_types::time::{Moment, Zone};
+use cairn_api_types::time::{Moment, TimeError, Zone};
 use cairn_ledger::json::Value;
 
 /// The type of a field's values.
@@ -25,13 +25,15 @@ pub(super) enum FieldType {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Unreadable(pub(super) String);
 
-/// A year, a month, a day, a minute or a second: all the times that begin with `start`.
+/// A year, a month, a day or an instant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Span {
     /// As in ISO 8601, without a zone.
     pub(super) start: String,
-    /// The zone that follows a time of day, and the first Unix millisecond.
-    pub(super) instant: Option<(Zone, u64)>,
+    /// Its first and its last day, or twice the instant, as literals of a filter. Each names its zone.
+    pub(super) ends: [String; 2],
+    /// The zone in which a filter reads them.
+    zone: Zone,
 }
 
 impl FieldType {
@@ -109,6 +111,20 @@ impl Span {
     pub(super) fn has_time(&self) -> bool {
         self.start.len() > DAY_BYTES
     }
+
+    /// Its meaning for a field of times, or for one of days.
+    pub(super) fn in_words(&self, has_times: bool) -> String {
+        let Self { start, zone, .. } = self;
+        let unit = match start.len() {
+            4 => "the whole year",
+            7 => "the whole month",
+            DAY_BYTES if has_times => "the whole day",
+            DAY_BYTES => "the day",
+            _ => "the time",
+        };
+        let start = start.replace('T', " ");
+        if has_times { format!("{unit} {start} in {zone}") } else { format!("{unit} {start}") }
+    }
 }
 
 /// A number as JSON writes it, with all its digits. A single point is the decimal mark, as in the cells of a table.
@@ -174,32 +190,38 @@ pub(super) fn time_of_day(typed: &str) -> Result<String, Unreadable> {
     is_valid.then_some(padded).ok_or_else(wrong)
 }
 
-/// A year, a month, or a day that a time of day and a zone may follow.
+/// A year, a month, or a day that a time of day and a zone may follow. Only the day and the hour are spelled anew. The zone
+/// goes to the parser of filters as it is typed, and is UTC if there is none.
 pub(super) fn span(typed: &str) -> Result<Span, Unreadable> {
-    let wrong =
-        || Unreadable("is no date. Write one such as 2027-01-31 or 2027-01-31 14:30".to_owned());
+    let wrong = || {
+        Unreadable("is no date. Write one such as 2027-01-31 or 2027-01-31 14:30+01:00".to_owned())
+    };
     let is_year = typed.len() == 4 && is_digits(typed);
-    let is_month = typed.len() == 7 && is_day(&format!("{typed}-01"));
-    if is_year || is_month {
-        return Ok(Span { start: typed.to_owned(), instant: None });
+    if is_year || typed.len() == 7 && is_day(&format!("{typed}-01")) {
+        let [first, last] = ["01", "12"]
+            .map(|month| if is_year { format!("{typed}-{month}") } else { typed.to_owned() });
+        let last_day = (29..=31).rfind(|day| is_day(&format!("{last}-{day}"))).unwrap_or(28);
+        let ends = [format!("{first}-01[UTC]"), format!("{last}-{last_day}[UTC]")];
+        return Ok(Span { start: typed.to_owned(), ends, zone: Zone::UTC });
     }
-    let (day, rest) = typed.split_once([' ', 'T', 't']).unwrap_or((typed, ""));
+    let (day, rest) = typed.split_at(typed.find([' ', 'T', 't', '[']).unwrap_or(typed.len()));
     let day = match &days(day)[..] {
         [] => return Err(wrong()),
         [day] => day.clone(),
         days => return Err(Unreadable(format!("has two meanings. Write {}", days.join(" or ")))),
     };
-    let rest = rest.trim_start();
-    if rest.is_empty() {
-        return Ok(Span { start: day, instant: None });
-    }
+    let rest = rest.strip_prefix(['T', 't']).unwrap_or(rest).trim_start();
     let (time, zone) = rest.split_at(rest.find(|c| !is_clock_char(c)).unwrap_or(rest.len()));
-    let start = format!("{day}T{}", time_of_day(time).map_err(|_| wrong())?);
-    let zone = if zone.trim().eq_ignore_ascii_case("UTC") { "Z" } else { zone.trim() };
-    let moment = Moment::parse(&format!("{start}{zone}"), Zone::UTC).map_err(|_| wrong())?;
-    // A moment has no milliseconds before 1970.
-    let zone = moment.zone.filter(|_| moment.first_ms > 0);
-    Ok(Span { start, instant: zone.map(|zone| (zone, moment.first_ms)) })
+    let start = match time {
+        "" => day,
+        time => format!("{day}T{}", time_of_day(time).map_err(|_| wrong())?),
+    };
+    let end = format!("{start}{}", if zone.is_empty() { "[UTC]" } else { zone });
+    let moment = Moment::parse(&end, Zone::UTC).map_err(|error| match error {
+        TimeError::NoTime => wrong(),
+        other => Unreadable(format!("cannot be read: {other}")),
+    })?;
+    Ok(Span { start, ends: [end.clone(), end], zone: moment.zone.ok_or_else(wrong)? })
 }
 
 /// The days of the calendar that a text can mean. With points, no country writes the month first.

@@ -9,10 +9,13 @@ use cairn_api::{
     pages::{ApiError, QueryParameters},
     reads::entries,
 };
-use cairn_api_types::accounts::{Balance, StatementEntry};
+use cairn_api_types::{
+    accounts::{Balance, StatementEntry},
+    time::LocalTime,
+};
 use cairn_query::{At, Query, StoreError};
 
-use super::{AccountStatement, Scope};
+use super::{AccountStatement, FILTERS, Scope, refuse};
 use crate::{csv_file, respond_failure};
 
 /// Most movements of a file, and balances.
@@ -26,14 +29,21 @@ pub(crate) async fn download(
     PathSegment(key): PathSegment,
     uri: Uri,
 ) -> Response {
-    file(&api, &key, &uri).await.unwrap_or_else(|failure| respond_failure(&api, &failure))
+    let known = [&FILTERS[..], &["as_of"]].concat();
+    let parameters = match QueryParameters::parse_and_wait(&api, &uri, &known).await {
+        Ok(parameters) => parameters,
+        Err(failure) => return respond_failure(&api, &failure),
+    };
+    let answer = file(&api, &key, &parameters).await;
+    answer.unwrap_or_else(|failure| refuse(&api, &key, &parameters, failure))
 }
 
-async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters =
-        QueryParameters::parse_and_wait(api, uri, &["asset", "since", "until", "zone", "as_of"])
-            .await?;
-    let scope = Scope::of(api, key, &parameters).await?;
+async fn file(
+    api: &Arc<Api>,
+    key: &str,
+    parameters: &QueryParameters,
+) -> Result<Response, ApiError> {
+    let scope = Scope::of(api, key, parameters).await?;
     let owner = scope.owner;
     let statement = scope.read(api, None, ROWS_MAX).await?;
     let too_much = ApiError::TooMuch(format!(
@@ -50,7 +60,19 @@ async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError
         let found = is_whole.then(|| text(query, scope, &statement, &entries)).transpose()?;
         Ok(At { height: scope.closing, found })
     });
-    Ok(csv_file(&format!("statement-{owner}"), scope.closing, text.await?.found.ok_or(too_much)?))
+    let [since, until] = ends(scope);
+    let day = |word, end: Option<LocalTime>| {
+        end.map(|it| format!("-{word}-{}", it.day())).unwrap_or_default()
+    };
+    let name = format!("statement-{owner}{}{}", day("from", since), day("to", until));
+    Ok(csv_file(&name, scope.closing, text.await?.found.ok_or(too_much)?))
+}
+
+/// The first and the last moment of the period. A statement that ends with an earlier block may not reach the last.
+fn ends(scope: Scope) -> [Option<LocalTime>; 2] {
+    let is_cut = scope.is_past && scope.closing == scope.as_of;
+    let ends = [scope.period.since_ms(), scope.period.until_ms().filter(|_| !is_cut)];
+    ends.map(|end| end.map(|ms| scope.period.zone.at(ms)))
 }
 
 /// A cell has no room for the source of a name, so keys and ledgers have none.
@@ -72,15 +94,16 @@ fn text(
         };
         labels.insert(id, (name, query.rules_of_asset(id)?.decimals));
     }
-    let balances = |kind, height, side: &Listed<Balance>| -> Vec<_> {
+    let balances = |kind, time, height, side: &Listed<Balance>| -> Vec<_> {
         let cells = |it: &Balance| {
             let (name, decimals) = &labels[&it.asset_id];
-            csv::balance_cells(kind, None, height, it, name, *decimals)
+            csv::balance_cells(kind, time, height, it, name, *decimals)
         };
         side.items.iter().map(cells).collect()
     };
+    let [since, until] = ends(scope);
     let mut rows = vec![csv::STATEMENT_HEAD.map(str::to_owned).to_vec()];
-    rows.extend(balances("opening", scope.opening, &statement.opening));
+    rows.extend(balances("opening", since, scope.opening, &statement.opening));
     let style = csv::Style {
         zone: scope.period.zone,
         key: &|key| key.to_string(),
@@ -89,6 +112,6 @@ fn text(
     rows.extend(
         entries.iter().map(|it| csv::movement_cells(it, &labels[&it.movement.asset_id].0, &style)),
     );
-    rows.extend(balances("closing", scope.closing, &statement.closing));
+    rows.extend(balances("closing", until, scope.closing, &statement.closing));
     Ok(rows.iter().map(|cells| csv::line(cells)).collect())
 }

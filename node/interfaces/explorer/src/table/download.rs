@@ -4,14 +4,11 @@ use cairn_accounts::csv::assets::AssetSheet;
 use cairn_api::pages::ApiError;
 use cairn_api_types::time::Zone;
 
-use super::{Line, Table, add_columns, cell};
+use super::{FIELDS_MAX, Line, Table, add_columns, cell};
 use crate::reader::Reader;
 
 /// Most rows of a file.
 const ROWS_MAX: usize = if cfg!(test) { 3 } else { 10_000 };
-
-/// Most fields of a file.
-const COLUMNS_MAX: usize = 500;
 
 /// Most bytes of transactions that are read for a file, and of the file.
 const BYTES_MAX: usize = 32 << 20;
@@ -21,13 +18,10 @@ const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// All rows of a table, with all their fields.
 pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiError> {
-    if let Some(refusal) = &table.refusal {
-        let name = if table.asked.is_some() { "value" } else { "filter" };
-        return Err(ApiError::Value { name, wanted: refusal.clone() });
-    }
+    assert!(!table.is_refused(), "a refused table is shown as a page");
     let too_much = || {
         ApiError::TooMuch(format!(
-            "a download has at most {ROWS_MAX} rows, {COLUMNS_MAX} fields and {} MiB: add a filter, or run \
+            "a download has at most {ROWS_MAX} rows, {FIELDS_MAX} fields and {} MiB: add a filter, or run \
              `cairn query assets --class {} --all`",
             BYTES_MAX >> 20,
             table.class
@@ -46,9 +40,9 @@ pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiErro
         let _scope = Line::rehearse(reader, rows);
         for row in rows {
             let line = Line::of(reader, row)?;
-            add_columns(&line.data(), &[], &mut columns, COLUMNS_MAX + 1);
+            add_columns(&line.data(), &[], &mut columns, FIELDS_MAX + 1);
             bytes += line.bytes;
-            if bytes > BYTES_MAX || columns.len() > COLUMNS_MAX {
+            if bytes > BYTES_MAX || columns.len() > FIELDS_MAX {
                 return Err(too_much());
             }
             lines.push(line);

@@ -1,11 +1,10 @@
 //! Reads the comparison that a table's form sends, by the type of its field.
 //!
-//! The result is a filter in the usual grammar. Links and the CSV file repeat that filter, so they have the same rows.
+//! The result is a filter in the usual grammar, which the search reads as it reads any other.
 
 use cairn_api::pages::ApiError;
-use cairn_api_types::time::Zone;
 use cairn_ledger::json::Value;
-use cairn_search::{ORDER_BYTES_MAX, Path, sorts_as_date};
+use cairn_search::Path;
 
 use super::{Column, name_of, path_of, sample::Sample};
 use crate::{
@@ -14,19 +13,14 @@ use crate::{
     data,
     reader::Reader,
     schema,
-    typed::{self, DAY_BYTES, FieldType, Span, Unreadable},
+    typed::{self, DAY_BYTES, FieldType, Unreadable},
 };
-
-/// Most cells with other zones or spellings that a filter names one by one.
-const EXCEPTIONS_MAX: usize = 12;
-
-/// The clocks of two zones differ by no more.
-const ZONES_APART_MS: u64 = 26 * 3_600_000;
 
 /// A refusal repeats no more of a value.
 pub(super) const TYPED_CHARS_MAX: usize = 60;
 
 /// The fields of the form.
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Asked {
     pub(super) path: String,
     pub(super) operator: String,
@@ -36,10 +30,10 @@ pub(super) struct Asked {
 /// How a comparison was read.
 pub(super) struct Reading {
     pub(super) filter: String,
-    /// The same as a sentence.
+    /// The same in words.
     pub(super) words: String,
-    /// The column, if its strings must be compared as numbers although the schema does not say so.
-    pub(super) decimal: Option<Column>,
+    /// The field, if its strings must be compared as numbers although the schema does not say so.
+    pub(super) decimal: Option<Path>,
 }
 
 pub(super) enum Failure {
@@ -71,30 +65,28 @@ impl Asked {
         &self,
         reader: &Reader,
         class: &str,
-        declared: Vec<Column>,
+        declared: &[Column],
     ) -> Result<Reading, Failure> {
         let Self { path, operator, typed } = self;
+        Path::parse(path)
+            .map_err(|why| ApiError::Value { name: "field", wanted: why.to_string() })?;
         let sample = Sample::of(reader, class, Some(&format!("exists {path}")))?;
         let data = sample.data();
-        let mut columns = declared;
-        data.iter().for_each(|data| super::add_columns(data, &[], &mut columns, usize::MAX));
-        let column = columns.into_iter().find(|column| path_of(column) == *path);
+        let column = column_at(path, declared, &data);
         let name = column.as_ref().map_or_else(|| data::visible(path), name_of);
         if let Some((_, words)) = [EMPTY, FILLED].iter().find(|(sign, _)| sign == operator) {
             let filter = conditions::emptiness(path, operator == EMPTY.0);
-            return Ok(Reading { filter, words: format!("{name} {words}."), decimal: None });
+            return Ok(Reading { filter, words: format!("{name} {words}"), decimal: None });
         }
         // A link can have any path and any operator of the grammar.
         let Some(column) = column.filter(|_| conditions::words(operator).is_some()) else {
             let filter =
                 conditions::untyped(path, operator, typed).map_err(|why| self.refusal(&why))?;
-            return Ok(Reading { words: data::visible(&filter), filter, decimal: None });
+            let words =
+                format!("{name} {} {typed}", conditions::words(operator).unwrap_or(operator));
+            return Ok(Reading { words: data::visible(&words), filter, decimal: None });
         };
-        let (version, parsed) = classes::version(reader, class, None)?;
-        let declared = match Path::in_data(column.clone()).is_time_in(&parsed) {
-            true => Some(FieldType::Time),
-            false => schema::declared_type(&version, &column),
-        };
+        let declared = declared_type(reader, class, &column)?;
         let cells = Sample::cells(&data, &column);
         Comparison { reader, class, asked: self, column, declared, cells }.read()
     }
@@ -120,12 +112,10 @@ impl Comparison<'_> {
             FieldType::Date | FieldType::Time if has_only_other_spellings(&self.cells) => {
                 return self.among_texts();
             }
-            FieldType::Text | FieldType::Decimal | FieldType::TimeOfDay if operator == "^=" => {
-                Ok(self.text(typed))
-            }
             FieldType::Number | FieldType::Boolean if operator == "^=" => {
                 Err(self.refused("cannot begin a number, true or false. Choose another comparison"))
             }
+            _ if operator == "^=" => Ok(self.text(typed)),
             FieldType::Text if has_numbers && self.is_order() && typed::number(typed).is_ok() => {
                 self.number(typed)
             }
@@ -184,13 +174,11 @@ impl Comparison<'_> {
         let number = conditions::number(typed).map_err(|why| self.asked.refusal(&why))?;
         let is_declared = self.declared == Some(FieldType::Decimal);
         // The index has no column for numbers and strings together, so they are compared together only if there are both.
-        let strings = format!(r#"{path} >= "-" and {path} < ":""#);
-        let has_strings =
-            is_declared || !Sample::of(self.reader, self.class, Some(&strings))?.is_empty();
+        let has_strings = is_declared || has_numeric_strings(self.reader, self.class, path)?;
         // Without quotes, a fraction is rounded to a double.
         let is_long = number.len() > f64::DIGITS as usize && !number.contains(['e', 'E']);
         let literal = if has_strings && is_long { data::quoted(&number) } else { number.clone() };
-        let decimal = (has_strings && !is_declared).then(|| self.column.clone());
+        let decimal = (has_strings && !is_declared).then(|| Path::in_data(self.column.clone()));
         let filter = format!("{path} {operator} {literal}");
         Ok(Reading { decimal, ..self.reading(filter, &format!("the number {number}")) })
     }
@@ -213,112 +201,22 @@ impl Comparison<'_> {
     fn date(&self) -> Result<Reading, Failure> {
         let Asked { path, operator, typed } = self.asked;
         let span = typed::span(typed).map_err(|why| self.asked.refusal(&why))?;
-        if self.declared == Some(FieldType::Time) {
-            return Ok(self.declared_time(&span));
-        }
         let is_time = |cell: &&Value<'_>| FieldType::of_value(cell) == Some(FieldType::Time);
-        let has_times = self.cells.iter().any(is_time);
-        if span.has_time() && has_times {
-            return self.time(&span);
-        } else if span.has_time() {
+        let has_times = self.declared == Some(FieldType::Time) || self.cells.iter().any(is_time);
+        if span.has_time() && !has_times {
             let day = &span.start[..DAY_BYTES];
             return Err(
                 self.refused(&format!("has a time of day, and this field has days. Write {day}"))
             );
         }
-        let start = &span.start;
-        let value = match start.len() {
-            DAY_BYTES if has_times => format!("the whole day {start}, in the zone of each cell"),
-            DAY_BYTES => format!("the day {start}"),
-            4 => format!("the whole year {start}"),
-            _ => format!("the whole month {start}"),
+        // One comparison finds a day in a list. Each of two bounds could hold for another element.
+        let is_equal_day = !has_times && !self.is_order();
+        let filter = match is_equal_day {
+            true => conditions::span(path, operator, &span.start),
+            false => conditions::during(path, operator, &span),
         };
-        // Their characters would place them anywhere among the dates.
-        let others = if self.is_order() { other_spellings(&self.cells) } else { Vec::new() };
-        let exceptions = Vec::from_iter(others.iter().map(|text| (*text, false)));
-        let Some(filter) =
-            with_exceptions(conditions::span(path, operator, start), path, exceptions)
-        else {
-            return Err(self
-                .refused("cannot be compared, because many cells are not written as 2027-01-31"));
-        };
-        let remark = others.first().and_then(|text| data::one_line(text, TYPED_CHARS_MAX));
-        let remark = remark.map(|text| format!(". Cells such as “{text}” are left out"));
-        Ok(self.reading(filter, &(value + &remark.unwrap_or_default())))
-    }
-
-    /// The search compares a declared time as a time, so the filter names the first and the last moment of the span.
-    fn declared_time(&self, span: &Span) -> Reading {
-        let Asked { path, operator, .. } = self.asked;
-        let start = &span.start;
-        let zone = span.instant.map_or(Zone::UTC, |(zone, _)| zone);
-        let (first, last, words) = match start.len() {
-            4 => (format!("{start}-01-01"), format!("{start}-12-31"), "the whole year"),
-            7 => {
-                let mut days = (29..=31).rev().map(|day| format!("{start}-{day}"));
-                let last = days.find(|day| !typed::days(day).is_empty());
-                let last = last.unwrap_or_else(|| format!("{start}-28"));
-                (format!("{start}-01"), last, "the whole month")
-            }
-            DAY_BYTES => (start.clone(), start.clone(), "the whole day"),
-            length => {
-                let rest = "0000-00-00T00:00:59.999999999".get(length..).unwrap_or_default();
-                (format!("{start}[{zone}]"), format!("{start}{rest}[{zone}]"), "the time")
-            }
-        };
-        let within = format!(r#"({path} >= "{first}" and {path} <= "{last}")"#);
-        let filter = match operator.as_str() {
-            "<" | ">=" => format!(r#"{path} {operator} "{first}""#),
-            "<=" | ">" => format!(r#"{path} {operator} "{last}""#),
-            "!=" => format!("not {within}"),
-            _ => within,
-        };
-        self.reading(filter, &format!("{words} {} in {zone}", start.replace('T', " ")))
-    }
-
-    /// The search orders undeclared times as texts. So the time is spelled as the cells near it are, and the filter names each of
-    /// those that it would misjudge, because it has another zone or spelling.
-    fn time(&self, span: &Span) -> Result<Reading, Failure> {
-        let Asked { path, operator, .. } = self.asked;
-        let day = &span.start[..DAY_BYTES];
-        let [first, last] = match span.instant {
-            Some((_, ms)) => [ms.saturating_sub(ZONES_APART_MS), ms + ZONES_APART_MS]
-                .map(|ms| Zone::UTC.at(ms).day()),
-            None => [day, day].map(str::to_owned),
-        };
-        let near = [conditions::span(path, ">=", &first), conditions::span(path, "<=", &last)];
-        let sample = Sample::many(self.reader, self.class, &near.join(" and "))?;
-        let data = sample.data();
-        let texts = Sample::cells(&data, &self.column).into_iter().filter_map(Value::as_str);
-        let mut cells =
-            Vec::from_iter(texts.filter_map(|text| Some((text, typed::span(text).ok()?))));
-        cells.retain(|(text, cell)| cell.has_time() && text.starts_with(&cell.start[..DAY_BYTES]));
-        let model = cells.first();
-        let zone = model.and_then(|(_, cell)| cell.instant).map_or(Zone::UTC, |(zone, _)| zone);
-        let start = clock(span, span.instant.map(|_| zone), span.start.len());
-        let separator = model.map_or("T", |(text, _)| &text[DAY_BYTES..=DAY_BYTES]);
-        let spelled = start.replace('T', separator);
-        let exceptions = Vec::from_iter(cells.iter().filter_map(|(text, cell)| {
-            let clock = clock(cell, span.instant.map(|_| zone), start.len());
-            let holds = conditions::holds_in_span(&clock, operator, &start);
-            (holds != conditions::holds_in_span(text, operator, &spelled)).then_some((*text, holds))
-        }));
-        let is_sure = exceptions.is_empty() || sample.is_complete;
-        let filter = with_exceptions(conditions::span(path, operator, &spelled), path, exceptions);
-        let Some(filter) = filter.filter(|_| is_sure) else {
-            let why =
-                "cannot be compared, because many cells near it differ in their zones or spellings";
-            return Err(self.refused(&format!("{why}. Write a day, such as {day}")));
-        };
-        let place =
-            span.instant.map_or("the zone of each cell".to_owned(), |(zone, _)| zone.to_string());
-        let mut value = format!("the time {} in {place}", span.start.replace('T', " "));
-        if span.instant.is_some() && !sample.is_complete {
-            value = format!(
-                "{value}. Older cells near it are taken to be in {zone}, as the newest are"
-            );
-        }
-        Ok(self.reading(filter, &value))
+        let has_zone = !is_equal_day && typed.contains('[');
+        Ok(self.reading(filter, &span.in_words(has_times || has_zone)))
     }
 
     fn is_order(&self) -> bool {
@@ -327,7 +225,7 @@ impl Comparison<'_> {
 
     fn reading(&self, filter: String, value: &str) -> Reading {
         let operator = conditions::words(&self.asked.operator).unwrap_or_default();
-        let words = data::visible(&format!("{} {operator} {value}.", name_of(&self.column)));
+        let words = data::visible(&format!("{} {operator} {value}", name_of(&self.column)));
         Reading { filter, words, decimal: None }
     }
 
@@ -336,51 +234,60 @@ impl Comparison<'_> {
     }
 }
 
-/// The cells that begin with a digit, and are not dates of ISO 8601.
-fn other_spellings<'v>(cells: &[&'v Value<'v>]) -> Vec<&'v str> {
-    let others = cells.iter().copied().filter(|cell| !is_date(cell)).filter_map(Value::as_str);
-    others.filter(|text| text.starts_with(|c: char| c.is_ascii_digit())).collect()
-}
-
-pub(super) fn has_only_other_spellings<'v>(cells: &[&'v Value<'v>]) -> bool {
-    !other_spellings(cells).is_empty() && !cells.iter().any(|cell| is_date(cell))
-}
-
-fn is_date(cell: &Value<'_>) -> bool {
-    matches!(FieldType::of_value(cell), Some(FieldType::Date | FieldType::Time))
-}
-
-/// A filter with a given verdict for each of some texts. `None` if they are too many.
-fn with_exceptions(
-    filter: String,
+/// Whether the form compares the strings of a field as numbers, although no schema says so. Then a sort must do the same.
+pub(super) fn has_undeclared_decimals(
+    reader: &Reader,
+    class: &str,
     path: &str,
-    mut exceptions: Vec<(&str, bool)>,
-) -> Option<String> {
-    exceptions.sort_unstable();
-    exceptions.dedup();
-    let add = |filter, (text, holds): &(&str, bool)| match holds {
-        true => format!("({filter} or {path} = {})", data::quoted(text)),
-        // A declared date is not compared with such a text by `=`, and no date begins with it.
-        false if !sorts_as_date(text) && text.len() <= ORDER_BYTES_MAX => {
-            format!("{filter} and not {path} ^= {}", data::quoted(text))
-        }
-        false => format!("{filter} and {path} != {}", data::quoted(text)),
+) -> Result<bool, ApiError> {
+    let sample = Sample::of(reader, class, Some(&format!("exists {path}")))?;
+    let data = sample.data();
+    let Some(column) = column_at(path, &[], &data) else { return Ok(false) };
+    let cells = Sample::cells(&data, &column);
+    let found = FieldType::of_values(cells.iter().copied());
+    // A sort rounds numbers to doubles. Digits of one length are in the same order as texts, which are not rounded.
+    let digits = |cell: &Value<'_>| {
+        cell.as_str().filter(|text| text.bytes().all(|byte| byte.is_ascii_digit())).map(str::len)
     };
-    (exceptions.len() <= EXCEPTIONS_MAX).then(|| exceptions.iter().fold(filter, add))
+    let length = cells.first().and_then(|cell| digits(cell));
+    let are_long_ids =
+        length > Some(f64::DIGITS as usize) && cells.iter().all(|cell| digits(cell) == length);
+    Ok(matches!(found, Some(FieldType::Number | FieldType::Decimal))
+        && !are_long_ids
+        && declared_type(reader, class, &column)?.is_none()
+        && has_numeric_strings(reader, class, path)?)
 }
 
-/// The first `bytes` of a time as the clocks of a zone show it, or else as it is written. A time without a zone is in UTC.
-fn clock(time: &Span, zone: Option<Zone>, bytes: usize) -> String {
-    const ZEROS: &str = "0000-00-00T00:00:00.000000000";
-    const MINUTE_BYTES: usize = 16;
-    let instant = time.instant.or_else(|| typed::span(&format!("{}Z", time.start)).ok()?.instant);
-    let mut clock = time.start.clone();
-    if let Some((zone, (_, ms))) = zone.zip(instant) {
-        // Offsets are whole minutes.
-        let moved = zone.at(ms).to_string();
-        clock.replace_range(..MINUTE_BYTES, &moved[..MINUTE_BYTES]);
-    }
-    clock.push_str(ZEROS.get(clock.len()..).unwrap_or_default());
-    clock.truncate(bytes);
-    clock
+/// The column with this path, among the declared ones and those of some rows.
+fn column_at(path: &str, declared: &[Column], rows: &[Value<'_>]) -> Option<Column> {
+    let mut columns = declared.to_vec();
+    rows.iter().for_each(|data| super::add_columns(data, &[], &mut columns, usize::MAX));
+    columns.into_iter().find(|column| path_of(column) == path)
+}
+
+fn declared_type(
+    reader: &Reader,
+    class: &str,
+    column: &Column,
+) -> Result<Option<FieldType>, ApiError> {
+    let (version, parsed) = classes::version(reader, class, None)?;
+    Ok(match Path::in_data(column.clone()).is_time_in(&parsed) {
+        true => Some(FieldType::Time),
+        false => schema::declared_type(&version, column),
+    })
+}
+
+/// Whether a string of the field begins like a number.
+fn has_numeric_strings(reader: &Reader, class: &str, path: &str) -> Result<bool, ApiError> {
+    let filter = format!(r#"{path} >= "-" and {path} < ":""#);
+    Ok(!Sample::of(reader, class, Some(&filter))?.is_empty())
+}
+
+/// Whether cells begin with a digit, and none is a date of ISO 8601.
+pub(super) fn has_only_other_spellings(cells: &[&Value<'_>]) -> bool {
+    let is_date = |cell: &&Value<'_>| {
+        matches!(FieldType::of_value(cell), Some(FieldType::Date | FieldType::Time))
+    };
+    let mut texts = cells.iter().filter_map(|cell| cell.as_str());
+    texts.any(|text| text.starts_with(|c: char| c.is_ascii_digit())) && !cells.iter().any(is_date)
 }

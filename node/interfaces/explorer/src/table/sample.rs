@@ -15,8 +15,8 @@ use crate::{reader::Reader, typed::FieldType};
 /// Rows that show a type.
 const ROWS: usize = 100;
 
-/// Most rows that are checked one by one.
-const ROWS_MAX: usize = 2000;
+/// Rows that show which fields there are.
+const ROWS_MAX: usize = 500;
 
 /// Most bytes of transactions that are read.
 const BYTES_MAX: usize = 8 << 20;
@@ -24,8 +24,6 @@ const BYTES_MAX: usize = 8 << 20;
 /// The data of some rows.
 pub(crate) struct Sample {
     rows: Vec<Raw>,
-    /// Whether no other row matches.
-    pub(super) is_complete: bool,
 }
 
 impl Sample {
@@ -34,9 +32,9 @@ impl Sample {
         Self::read(reader, class, filter, ROWS)
     }
 
-    /// The same with more rows.
-    pub(super) fn many(reader: &Reader, class: &str, filter: &str) -> Result<Self, ApiError> {
-        Self::read(reader, class, Some(filter), ROWS_MAX)
+    /// More of the newest rows.
+    pub(super) fn many(reader: &Reader, class: &str) -> Result<Self, ApiError> {
+        Self::read(reader, class, None, ROWS_MAX)
     }
 
     fn read(
@@ -54,7 +52,7 @@ impl Sample {
             most,
             ..Selection::all(Rows::Assets, reader.height)
         };
-        let mut sample = Self { rows: Vec::new(), is_complete: false };
+        let mut sample = Self { rows: Vec::new() };
         let Some(page) = reader.select(selection)? else { return Ok(sample) };
         let mut total = 0;
         for row in &page.rows {
@@ -63,10 +61,10 @@ impl Sample {
             sample.rows.push(asset.data);
             total += bytes;
             if total > BYTES_MAX {
-                return Ok(sample);
+                break;
             }
         }
-        Ok(Self { is_complete: page.next.is_none(), ..sample })
+        Ok(sample)
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -129,7 +129,7 @@ async fn a_statement_has_pages_and_its_download_is_whole_or_refused() {
     let made = paid(&world, 149);
     let path = format!("/explorer/keys/{}/statement", public(2));
     let first = browse(&world, &path, HTML).await.text;
-    let next = after(&first, "The period has <a href=\"").unwrap().replace("&amp;", "&");
+    let next = after(&first, "<a rel=\"next\" href=\"").unwrap().replace("&amp;", "&");
     store(&world, &[transfer(made.id, &[(&key(2), made.output(1))], &[(&[public(3)], 455)])]);
     let second = browse(&world, &format!("{path}{next}"), HTML).await.text;
     assert_eq!([&first, &second].map(|page| page.matches("Received from").count()), [99, 50]);

@@ -335,9 +335,16 @@ async fn a_search_finds_the_present_holder_of_a_value_first() {
     register.revise((two.id, &two), 2, revised("Two", "KX19 ABC"), json!({"claims": [2]})).await;
     let text = register.text("search?q=kx19+abc").await;
     let at = |part| text.find(part).unwrap_or_else(|| panic!("{part}: {text}"));
-    let places =
-        ["3 results", "KX19 ABC · Two", "B 2 · KX19", "Outdated revisions", "KX19 ABC · One"]
-            .map(at);
+    let places = [
+        "3 results",
+        "exactly this value",
+        "KX19 ABC · Two",
+        "Other results",
+        "B 2 · KX19",
+        "Outdated revisions",
+        "KX19 ABC · One",
+    ]
+    .map(at);
     assert!(places.is_sorted(), "{text}");
 }
 
@@ -354,8 +361,8 @@ async fn a_table_compares_a_declared_time_as_one_and_refuses_what_contradicts_it
         ("field=asset.at&is=%3D&value=2027",                       "3 assets"),
         ("field=asset.at&is=%3D&value=2027-02",                    "2 assets"),
         ("field=asset.at&is=%3C&value=1.2.2027",                   "1 asset<"),
-        ("field=asset.at&is=%3D&value=2027-02-01+10:30%2B01:00",   "1 asset<"),
-        ("field=asset.at&is=%3E&value=2027-02-01+09:30",           "1 asset<"),
+        ("field=asset.at&is=%3D&value=2027-02-01+10:30:59.5%2B01:00", "1 asset<"),
+        ("field=asset.at&is=%3E&value=2027-02-01+09:31",           "1 asset<"),
         ("filter=asset.km%3D%225%22",                              "asset.km has numbers"),
         ("filter=asset.at%3D%222027-2-1%22",                       "asset.at is no time"),
     ];
