@@ -154,6 +154,13 @@ impl Accounts {
         self.existing.keys().map(String::as_str)
     }
 
+    /// A text that changes with the keys in the files under `accounts` and `reader_keys`.
+    pub(crate) fn describe_files(&self) -> String {
+        let keys = self.existing.iter().map(|(name, key)| (name, key.file.public()));
+        let readers = self.readers.iter().map(|(name, keys)| (name, keys.public()));
+        serde_json::json!([Vec::from_iter(keys), Vec::from_iter(readers)]).to_string()
+    }
+
     /// The key of the account's address, which may be replaced. Fails if that is a signer that is down.
     pub(crate) fn first_key(&self, name: &str) -> Result<Arc<SigningKey>, Failure> {
         self.existing.get(name).map_or_else(|| Ok(self.derived_key(name)), ExistingKey::key)

@@ -29,7 +29,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::{
     grants::{Grant, Mention, authorize},
-    handlers::{Answer, lists, secrets},
+    handlers::{Answer, accounts::wait_until_final, lists, secrets},
     keys::{IN_HEADER, idempotency_key},
     ledger::Ledger,
     rejection::Rejection,
@@ -148,6 +148,9 @@ async fn handle_once(call: &Call<'_>) -> Answer {
         && let Some(answer) = threads.run(|| unserved(call)).await
     {
         return answer;
+    }
+    if call.route.waits_until_final {
+        wait_until_final(call).await?;
     }
     match call.route.handler {
         Handler::Direct(answer) | Handler::Offer(answer) | Handler::Events(answer) => {

@@ -26,6 +26,7 @@ use serde::{Deserialize, de::IgnoredAny};
 use crate::{
     Accounts, LOG_TARGET,
     accounts::later::LaterKeys,
+    directory::note_export,
     grants::{Grant, WrittenGrant},
     service::EVENTS_BYTES_MAX,
 };
@@ -57,6 +58,8 @@ const API_KEYS: [&str; 10] = [
 pub struct Config {
     /// Its keys.
     pub accounts: Accounts,
+    pub(crate) secret_file: PathBuf,
+    pub(crate) index_dir: Option<PathBuf>,
     pub(crate) listen: SocketAddr,
     pub(crate) admin: Option<SocketAddr>,
     pub(crate) api: ApiConfig,
@@ -95,6 +98,7 @@ struct ConfigFile {
     /// The files that 0.4.0 wrote have `true`.
     keep_names: Option<bool>,
     log_names: bool,
+    index_dir: Option<PathBuf>,
     accounts: BTreeMap<String, PathBuf>,
     successors: BTreeMap<String, Vec<PathBuf>>,
     reader_keys: BTreeMap<String, PathBuf>,
@@ -163,7 +167,38 @@ impl Config {
         // Unlike a node, a gateway signs, so no setting opens it to other machines.
         api.access.anonymous_is_local = !has_credentials;
         let logs_names = written.log_names;
-        Ok(Self { accounts, listen, admin, api, grants, logs_names, watched, may_be_open })
+        let index_dir = written.index_dir.map(|it| base.join(it));
+        Ok(Self {
+            accounts,
+            secret_file,
+            index_dir,
+            listen,
+            admin,
+            api,
+            grants,
+            logs_names,
+            watched,
+            may_be_open,
+        })
+    }
+
+    /// The file beside the secret that lists the exported accounts.
+    pub fn exports_file(&self) -> PathBuf {
+        self.beside_secret(".exported")
+    }
+
+    /// Adds an account to that file, so that no sum silently lacks it.
+    ///
+    /// # Errors
+    /// When the file cannot be written.
+    pub fn note_export(&self, name: &str) -> io::Result<()> {
+        note_export(&self.accounts, name, &self.exports_file(), &self.secret_file)
+    }
+
+    pub(crate) fn beside_secret(&self, ending: &str) -> PathBuf {
+        let mut path = self.secret_file.clone().into_os_string();
+        path.push(ending);
+        path.into()
     }
 
     /// Refuses settings with which a stranger could pay. Only a start checks this, so that keys can be exported.

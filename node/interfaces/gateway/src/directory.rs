@@ -4,11 +4,14 @@
 //! With one secret, a write blocks here only in its turn, so the directory takes none of the calls' threads.
 
 mod for_feed;
+mod scopes;
+mod whole;
 
 use std::{
     collections::HashMap,
     fmt,
     future::ready,
+    path::PathBuf,
     sync::{Arc, mpsc},
     thread,
     time::Duration,
@@ -17,18 +20,19 @@ use std::{
 use cairn_base::clock::Stopwatch;
 use cairn_client::{
     Client, Error, ErrorCode, PaymentError, PublicKey, Sent, TransactionId,
-    directory::{self, KnownEntries, NameList, SecretInForce, Slot},
+    directory::{self, KnownEntries, NameFilter, NameList, SecretInForce, Slot},
     keys::MasterSecret,
 };
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
 
+pub(crate) use self::{scopes::Scope, whole::note_export};
 use crate::{
     Accounts, LOG_TARGET,
     accounts::{ACCOUNTS_REMEMBERED, cache::Cache},
     call::Call,
     lookup::SharedLookup,
-    rejection::{LEDGER_UNAVAILABLE, NOT_POSSIBLE, Rejection},
+    rejection::{LEDGER_UNAVAILABLE, Rejection},
     signers::moves::KeyPair,
     threads::block_on,
 };
@@ -44,6 +48,8 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(3600);
 
 pub(crate) struct Directory {
     entries: Arc<directory::Directory>,
+    /// See [`note_export`].
+    exports_file: PathBuf,
     memory: Mutex<CheckedMemory>,
     slots: SharedLookup<PublicKey, Result<Slots, NotKept>>,
     /// The turn to ask whether a name was erased.
@@ -89,7 +95,7 @@ struct CheckedMemory {
 type ErasureMark = Option<TransactionId>;
 
 impl Directory {
-    pub(crate) fn new(accounts: &Accounts) -> Self {
+    pub(crate) fn new(accounts: &Accounts, exports_file: PathBuf) -> Self {
         let entries = Arc::new(directory::Directory::new(accounts.secret()));
         entries.set_later_secrets(&accounts.later().secrets);
         let memory = CheckedMemory {
@@ -101,6 +107,7 @@ impl Directory {
         };
         Self {
             entries,
+            exports_file,
             memory: Mutex::new(memory),
             slots: SharedLookup::default(),
             checking: tokio::sync::Mutex::new(()),
@@ -193,34 +200,6 @@ impl Directory {
         Ok(self.entries.slots(call.client, &[key])?[0].entry.is_some())
     }
 
-    /// What a sum or a feed of the wanted accounts may lack: the number of erased names, if there are any.
-    ///
-    /// The address of a key file is known without a POST, so this fails if such an account was used and not opened.
-    pub(crate) fn check_whole(
-        &self,
-        call: &Call<'_>,
-        is_wanted: impl Fn(&str) -> bool,
-    ) -> Result<Option<String>, Rejection> {
-        let accounts = &call.service.accounts;
-        let names = Vec::from_iter(accounts.names_with_files().filter(|name| is_wanted(name)));
-        let keys = Vec::from_iter(names.iter().map(|name| accounts.public_key(name)));
-        let kept = self.kept_names(call, keys.clone())?;
-        for (name, key) in names.into_iter().zip(keys) {
-            if !kept.contains_key(&key)
-                && call.client.knows_key(&key)?
-                && !self.is_kept(call, key)?
-            {
-                let why = format!(
-                    "the answer would lack the account {name}, which has a key file and was not opened: POST \
-                     /v1/accounts with {{\"names\": [\"{name}\"]}} opens it"
-                );
-                return Err(Rejection::own(NOT_POSSIBLE, why));
-            }
-        }
-        let erased = self.entries.erased_names(call.ledger.first())?;
-        Ok((erased > 0).then(|| erased.to_string()))
-    }
-
     /// Keeps these names, and returns the new entries.
     pub(crate) fn enter(&self, call: &Call<'_>, names: &[&str]) -> Result<Vec<Sent>, Rejection> {
         call.request.add_debt(names.len().saturating_sub(1));
@@ -232,7 +211,7 @@ impl Directory {
         &self,
         call: &Call<'_>,
         limit: usize,
-        is_wanted: impl Fn(&str) -> bool,
+        filter: NameFilter<'_>,
     ) -> Result<NameList, Rejection> {
         let invalid =
             || Rejection::at("cursor", ErrorCode::CursorInvalid, "is no `next` of this list");
@@ -241,13 +220,14 @@ impl Directory {
         let key_of = |name: &str| call.service.accounts.public_key(name);
         let memory = self.memory(call.client);
         self.entries
-            .list(call.client, &memory.entries, from, limit, is_wanted, &key_of)?
+            .list(call.client, &memory.entries, from, limit, filter, &key_of)?
             .ok_or_else(invalid)
     }
 
     /// Erases the name of an account. Returns its last erasure.
-    pub(crate) fn erase(&self, call: &Call<'_>, key: PublicKey) -> Result<Option<Sent>, Rejection> {
-        let erasure = self.entries.erase(call.client, key, call.end)?;
+    pub(crate) fn erase(&self, call: &Call<'_>, name: &str) -> Result<Option<Sent>, Rejection> {
+        let key = call.service.accounts.public_key(name);
+        let erasure = self.entries.erase(call.client, name, key, call.end)?;
         if erasure.is_some() {
             thread::sleep(ERASURES_CHECKED_EVERY);
         }

@@ -1,7 +1,7 @@
-//! The feed: the movements of all accounts whose names are kept, in one order.
+//! The feed: the movements of all accounts that were opened, in one order.
 //!
 //! Validators have a statement for each account, and do not know which accounts belong together. So the gateway copies
-//! the statements into an index of its own. The index is on disk, lasts as long as the process, and advances only while a
+//! the statements into an index of its own. The index is on disk, outlasts the process, and advances only while a
 //! request waits for it. It has no names and no metadata: a page reads those from the ledger.
 //!
 //! | module | does |
@@ -9,24 +9,28 @@
 //! | `rows` | turns the lines of a statement into rows, and reads their references |
 //! | `origins` | finds the hold or the payment whose reference a row has |
 //! | `index` | keeps the rows, and lists them by account, prefix, asset, counterparty and reference |
+//! | `home` | finds a private directory for the index |
 //! | `blocks` | identifies a branch of the chain, and finds the keys that new blocks concern |
 //! | `builder` | brings the index up to date |
 //! | `cursor` | a place in the feed, which is the same at every replica |
 //! | `view` | walks through the rows of a selection |
+//! | `groups` | walks through them by asset and counterparties, for sums |
 
 mod blocks;
 mod builder;
 mod cursor;
+mod groups;
+mod home;
 mod index;
 mod origins;
 mod rows;
-mod scratch;
 #[cfg(test)]
 mod tests;
 mod view;
 
 use std::{
     fmt,
+    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -44,17 +48,16 @@ pub(crate) use self::{
     rows::{Metadata, Row, readers_in},
     view::{Found, Selection, View},
 };
-use self::{builder::Builder, scratch::Scratch};
+use self::{builder::Builder, home::Home};
 use crate::{rejection::Rejection, service::Service};
 
 /// A request waits so long for the index, which goes on afterwards.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
-#[derive(Default)]
 pub(crate) struct Feed {
     demand: Mutex<Demand>,
     changed: Condvar,
-    scratch: Scratch,
+    home: Home,
     /// The number of accounts in the index.
     accounts: AtomicU64,
 }
@@ -68,6 +71,16 @@ struct Demand {
 }
 
 impl Feed {
+    /// See [`Home::new`].
+    pub(crate) fn new(configured: Option<PathBuf>, default: PathBuf) -> Self {
+        Self {
+            demand: Mutex::default(),
+            changed: Condvar::new(),
+            home: Home::new(configured, default),
+            accounts: AtomicU64::new(0),
+        }
+    }
+
     /// The index with every block that was decided before this call.
     pub(crate) fn current(&self) -> Result<Arc<View>, Rejection> {
         let mut demand = self.demand.lock();
@@ -92,16 +105,17 @@ impl Feed {
             self.changed.wait_while(&mut demand, |demand| demand.answered == demand.asked);
             let number = demand.asked;
             drop(demand);
-            let outcome = Builder::catch_up(&mut builder, service).map(Arc::new);
+            let builder = builder.get_or_insert_with(|| Builder::reopen(service));
+            let outcome = Builder::catch_up(builder, service).map(Arc::new);
             let mut demand = self.demand.lock();
             (demand.answered, demand.outcome) = (number, Some(outcome));
             self.changed.notify_all();
         }
     }
 
-    /// Removes the files of the index, at the end of the process.
-    pub(crate) fn remove_files(&self) {
-        self.scratch.remove();
+    /// Removes an index in `TMPDIR`, at the end of the process.
+    pub(crate) fn remove_temporary_files(&self) {
+        self.home.remove_temporary();
     }
 }
 

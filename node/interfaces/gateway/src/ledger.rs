@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 
 pub(crate) use self::shard_check::NEEDS_LIST;
 use self::{elected_erasures::ElectedErasures, shard_check::ShardCheck};
-use crate::{rejection::Rejection, threads::Threads};
+use crate::{lookup::SharedLookup, rejection::Rejection, threads::Threads};
 
 #[derive(Debug)]
 pub(crate) struct Ledger {
@@ -30,6 +30,7 @@ pub(crate) struct Ledger {
     /// One for each shard.
     elected_erasures: Vec<ElectedErasures>,
     pub(crate) shard_check: ShardCheck,
+    times: SharedLookup<(), std::result::Result<u64, Rejection>>,
 }
 
 impl Ledger {
@@ -43,6 +44,7 @@ impl Ledger {
             is_down: (0..count).map(|_| AtomicBool::new(false)).collect(),
             elected_erasures: (0..count).map(|_| ElectedErasures::default()).collect(),
             shard_check: ShardCheck::default(),
+            times: SharedLookup::default(),
         }
     }
 
@@ -125,6 +127,15 @@ impl Ledger {
             }
         });
         Ok(())
+    }
+
+    /// The time that the blocks of every shard have reached. Calls share the requests, and one thread.
+    pub(crate) async fn time_ms(&self, threads: &Threads) -> std::result::Result<u64, Rejection> {
+        self.times.join(&[], |_| threads.run(|| self.read_time_ms())).await
+    }
+
+    fn read_time_ms(&self) -> std::result::Result<u64, Rejection> {
+        self.all().iter().try_fold(u64::MAX, |least, shard| Ok(least.min(shard.status()?.time_ms)))
     }
 
     /// Asks each shard for its height, and whether the gateway knows all shards. One that is down holds up no other.

@@ -86,6 +86,8 @@ impl Gateway {
     /// For an invalid file, or a port that is in use.
     pub fn open(config: Config, client: Client) -> Result<Self, Failure> {
         config.check_access()?;
+        let directory = Directory::new(&config.accounts, config.exports_file());
+        let feed = Feed::new(config.index_dir.clone(), config.beside_secret(".index"));
         let Config { accounts, listen, admin, api, grants, logs_names, watched, .. } = config;
         cairn_heap::share_between_threads();
         let mut builder = tokio::runtime::Builder::new_multi_thread();
@@ -120,13 +122,13 @@ impl Gateway {
         let (stop, stopped) = watch::channel(false);
         let service = Arc::new(Service {
             ledger: Ledger::new(client),
-            directory: Directory::new(&accounts),
+            directory,
             accounts,
             grants: grants.map(|grants| RwLock::new(grants.into())),
             known_assets: KnownAssets::default(),
             known_keys: KnownKeys::default(),
             logs_names,
-            feed: Feed::default(),
+            feed,
             guard,
             warnings: Warnings::default(),
             metrics,
@@ -197,7 +199,7 @@ impl Gateway {
             Ok(())
         });
         runtime.shutdown_background();
-        service.feed.remove_files();
+        service.feed.remove_temporary_files();
         served
     }
 }

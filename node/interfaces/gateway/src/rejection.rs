@@ -58,6 +58,8 @@ pub(crate) const RECIPIENT_UNKNOWN: OwnCode =
     OwnCode("RECIPIENT_UNKNOWN", 400, "The ledger has never seen this bare public key");
 pub(crate) const ACCOUNT_UNKNOWN: OwnCode =
     OwnCode("ACCOUNT_UNKNOWN", 404, "No account with this name was opened");
+pub(crate) const ACCOUNTS_UNCONFIRMED: OwnCode =
+    OwnCode("ACCOUNTS_UNCONFIRMED", 409, "The ledger may have lost the names of accounts");
 pub(crate) const LEDGER_RESTORED: OwnCode =
     OwnCode("LEDGER_RESTORED", 409, "The ledger has lost blocks that the cursor has passed");
 pub(crate) const SELECTION_CHANGED: OwnCode =

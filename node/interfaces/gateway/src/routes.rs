@@ -68,6 +68,8 @@ pub(crate) struct Route {
     /// Whether it needs no thread. Its plan then has the field `asset`, and asks the ledger only through `assets` and
     /// `recipients`. Its answer to a success asks nothing.
     pub(crate) is_brief: bool,
+    /// Whether it first waits, without a thread, for a block after its parameter `until`.
+    pub(crate) waits_until_final: bool,
     pub(crate) parameters: &'static [Field],
     pub(crate) body: Option<&'static Schema>,
     pub(crate) answer: Kind,
@@ -83,6 +85,7 @@ const POST: Route = Route {
     action: Action::Read,
     moves_shares: false,
     is_brief: false,
+    waits_until_final: false,
     parameters: &[],
     body: None,
     answer: Object(&WRITTEN),
@@ -91,6 +94,7 @@ const POST: Route = Route {
 const PAYMENT: Route = Route { moves_shares: true, ..POST };
 const BRIEF_PAYMENT: Route = Route { is_brief: true, ..PAYMENT };
 const GET: Route = Route { method: "GET", answer: Kind::FreeForm, ..POST };
+const FINAL_GET: Route = Route { waits_until_final: true, ..GET };
 
 /// Any path of API v2, which has a document of its own.
 pub(crate) static PASS_THROUGH: Route =

@@ -194,6 +194,14 @@ fn export(
             Failure::new(ExitCode::Key, format!("cannot write {}: {error}", path.display()))
         })?;
     }
-    note!("sums and the feed lack {name} unless it is opened: give its name to POST /v1/accounts");
+    let (noted, file) = (config.note_export(name), config.exports_file());
+    let file = file.display();
+    let others = match noted {
+        Ok(()) => format!("A replica without {file}"),
+        Err(error) => format!("{file} cannot be written ({error}), so every replica"),
+    };
+    note!(
+        "unless {name} is opened, give its name to POST /v1/accounts. {others} leaves it out of sums and the feed until then"
+    );
     Ok(printed_public(key.public(), key.signer()))
 }

@@ -7,15 +7,18 @@
 //! erasure of an entry has such a key too, and the name's next entry has the next generation. The *administrator*, another
 //! key from the secret, declares the class of the entries and erases them.
 //!
+//! Before it erases a name, the administrator states the account's *remnant*, by which sums keep their past.
+//!
 //! A later secret is *in force* once its administrator has replaced the one before. It encrypts the new names. The addresses of
 //! keeper and administrator, the class and the keyed hashes stay those of the first secret.
 //!
 //! A name counts only for the key that follows from it, so nobody can show a wrong one. A validator can hide one.
 
-mod erased;
+mod gaps;
 mod keys;
 mod known;
 mod listing;
+mod remnants;
 mod secrets;
 
 use std::{
@@ -32,10 +35,12 @@ use cairn_ledger::{
     transaction::build,
 };
 
-use self::{erased::ErasedEntries, keys::DirectoryKeys};
+use self::{gaps::ErasedEntries, keys::DirectoryKeys, remnants::KnownRemnants};
 pub use self::{
+    gaps::Gaps,
     known::KnownEntries,
-    listing::{ListPosition, ListedName, NameList},
+    listing::{ListPosition, ListedName, NameFilter, NameList},
+    remnants::{Nameless, Remnants},
     secrets::SecretInForce,
 };
 use crate::{
@@ -56,6 +61,7 @@ pub struct Directory {
     /// Those of all secrets, the oldest first.
     all_keys: RwLock<Vec<Arc<DirectoryKeys>>>,
     erased: Mutex<ErasedEntries>,
+    remnants: Mutex<KnownRemnants>,
 }
 
 /// Gives the key of the account with a name.
@@ -77,7 +83,12 @@ impl Directory {
     /// Derives its keys.
     pub fn new(secret: &MasterSecret) -> Self {
         let keys = Arc::new(DirectoryKeys::of(secret));
-        Self { all_keys: RwLock::new(vec![Arc::clone(&keys)]), keys, erased: Mutex::default() }
+        Self {
+            all_keys: RwLock::new(vec![Arc::clone(&keys)]),
+            keys,
+            erased: Mutex::default(),
+            remnants: Mutex::default(),
+        }
     }
 
     /// The slot of each account. It takes one request for 1,000 accounts, and another for each erased generation.
@@ -167,6 +178,7 @@ impl Directory {
     pub fn erase(
         &self,
         client: &Client,
+        name: &str,
         account: PublicKey,
         end: &RequestEnd,
     ) -> Result<Option<Sent>> {
@@ -178,6 +190,7 @@ impl Directory {
         let mut slot = current_slot()?;
         let mut own = None;
         while let Some(entry) = slot.entry {
+            self.state_remnant(client, &self.nameless(name, account), entry, end)?;
             let outcome = self.erase_entry(client, &slot, entry, end);
             let later = current_slot();
             // Another replica may have been faster.
@@ -228,6 +241,34 @@ impl Directory {
             }
             outcome => outcome,
         }
+    }
+
+    /// Commits a statement of the administrator, unless it has made one under this text.
+    fn state_once(
+        &self,
+        client: &Client,
+        text: &str,
+        metadata: &str,
+        end: &RequestEnd,
+    ) -> Result<()> {
+        if self.has_stated(client, text)? {
+            return Ok(());
+        }
+        let statement = Create::new(r#"{"keeps":"the accounts of a gateway"}"#)
+            .metadata(metadata)
+            .about(Subject::Key(self.keys.administrator.public()));
+        let step = Step::new(Change::Create(statement), self.administrator(client)?);
+        let key = NamedRequest::new(self.keys.statement_text(text), "");
+        let mut request = WriteRequest::new(vec![step], Some(key));
+        request.end = Some(end.clone());
+        client.write(request).map(drop)
+    }
+
+    fn has_stated(&self, client: &Client, text: &str) -> Result<bool> {
+        let payer = self.keys.administrator.public();
+        let key = IdempotencyKey::of_text(payer, &self.keys.statement_text(text)).hash;
+        let lookup = Lookup { ids: Vec::new(), idempotency_keys: vec![LookupKey { payer, key }] };
+        Ok(client.look_up(&lookup)?.idempotency_keys.iter().any(Option::is_some))
     }
 
     /// Fills in the entries of slots. Returns the slots that have moved on to their next generation.

@@ -10,6 +10,7 @@ use cairn_client::{
         trust::Trust,
     },
 };
+use serde::{Deserialize, Serialize};
 
 use super::index::Index;
 use crate::rejection::{LEDGER_UNAVAILABLE, Rejection};
@@ -18,7 +19,7 @@ use crate::rejection::{LEDGER_UNAVAILABLE, Rejection};
 pub(super) const TRANSACTIONS_MAX: usize = 100;
 
 /// The last block of a shard. Of ids it has the first eight bytes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Tip {
     pub(super) chain: u64,
     pub(super) height: u64,

@@ -2,7 +2,7 @@
 //! have grown, so an update costs the same for any number of accounts.
 //!
 //! An update has a *target*, a block of each shard. After a failure the next one first completes that target, and every
-//! step can be repeated.
+//! step can be repeated. The target is saved before its rows, so the next process can do the same, or notice a restore.
 
 use std::{
     collections::HashMap,
@@ -12,7 +12,9 @@ use std::{
 use cairn_client::{
     Client, Height, Parsed, PublicKey, Query, ReaderKeys,
     api::accounts::{AccountStatement, Movement, MovementKind},
+    directory::Nameless,
 };
+use serde::{Deserialize, Serialize};
 
 use super::{
     blocks::{self, TRANSACTIONS_MAX, Tip, transactions, unusable},
@@ -38,6 +40,11 @@ pub(super) struct Builder<'a> {
     index: Arc<Index>,
     /// See [`Client::recoveries_noticed`].
     recoveries: u64,
+    progress: Progress,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Progress {
     target: Vec<Tip>,
     /// For each shard, the height up to which the index has the rows of all its accounts.
     followed: Vec<u64>,
@@ -45,6 +52,10 @@ pub(super) struct Builder<'a> {
     founders: Vec<usize>,
     /// The height up to which it has all accounts.
     named: u64,
+    /// Their number.
+    accounts: u64,
+    /// The number of names that were erased without a remnant. A new index would lack their accounts, so this one must too.
+    erased_names: usize,
 }
 
 /// A line of a statement, without its metadata.
@@ -64,49 +75,68 @@ struct Lines {
 }
 
 impl<'a> Builder<'a> {
+    /// Goes on with the index of an earlier process, if there is one.
+    pub(super) fn reopen(service: &'a Service) -> Option<Self> {
+        let (index, progress) =
+            Index::reopen(&service.feed.home, service.directory.salt(), &purpose(service))?;
+        Some(Self::of(service, index, progress))
+    }
+
     /// Updates an index to the last blocks. It begins a new one if there is none, or if the chain has lost its blocks.
     pub(super) fn catch_up(builder: &mut Option<Self>, service: &'a Service) -> Result<View> {
         let shards = service.ledger.all();
         let tips = shards.iter().map(Tip::current).collect::<Result<Vec<_>>>()?;
         // Otherwise a sealed reference would stay closed, in the index and on a page that a cursor passes.
         service.directory.check_secrets(service.ledger.first())?;
+        let erased_names = service.directory.erased_names(service)?;
         if let Some(known) = builder
-            && !known.is_usable(&tips)?
+            && (known.progress.erased_names != erased_names || !known.is_usable(&tips)?)
         {
+            known.index.discard();
             *builder = None;
         }
         let builder = match builder {
             Some(known) => known,
-            none => none.insert(Self::new(service, &tips)?),
+            none => none.insert(Self::new(service, &tips, erased_names)?),
         };
         builder.reach_target()?;
-        builder.target.clone_from(&tips);
+        builder.progress.target.clone_from(&tips);
         builder.reach_target()?;
         if builder.recoveries != service.ledger.first().recoveries_noticed() {
+            builder.index.discard();
             return Err(unusable("has reported a recovery"));
         }
         Ok(View { index: Arc::clone(&builder.index), tips })
     }
 
-    fn new(service: &'a Service, tips: &[Tip]) -> Result<Self> {
-        service.feed.accounts.store(0, Relaxed);
-        Ok(Self {
-            service,
-            recoveries: service.ledger.first().recoveries_noticed(),
-            founders: service.ledger.all().iter().map(blocks::founders).collect::<Result<_>>()?,
-            index: Arc::new(Index::create(&service.feed.scratch)?),
+    fn new(service: &'a Service, tips: &[Tip], erased_names: usize) -> Result<Self> {
+        let progress = Progress {
             target: tips.to_vec(),
             followed: tips.iter().map(|tip| tip.height).collect(),
+            founders: service.ledger.all().iter().map(blocks::founders).collect::<Result<_>>()?,
             named: 0,
-        })
+            accounts: 0,
+            erased_names,
+        };
+        let index = Index::create(&service.feed.home, service.directory.salt())?;
+        Ok(Self::of(service, index, progress))
+    }
+
+    fn of(service: &'a Service, index: Index, progress: Progress) -> Self {
+        service.feed.accounts.store(progress.accounts, Relaxed);
+        let recoveries = service.ledger.first().recoveries_noticed();
+        Self { service, index: Arc::new(index), recoveries, progress }
     }
 
     fn is_usable(&self, tips: &[Tip]) -> Result<bool> {
         let ledger = &self.service.ledger;
-        if self.index.has_failed() || self.recoveries != ledger.first().recoveries_noticed() {
+        if self.index.is_void()
+            || self.recoveries != ledger.first().recoveries_noticed()
+            || self.progress.target.len() != tips.len()
+        {
             return Ok(false);
         }
-        for ((own, present), shard) in self.target.iter().zip(tips).zip(ledger.all()) {
+        for ((own, present), shard) in self.progress.target.iter().zip(tips).zip(ledger.all()) {
             if !own.is_kept(shard, present)? {
                 return Ok(false);
             }
@@ -115,75 +145,84 @@ impl<'a> Builder<'a> {
     }
 
     fn reach_target(&mut self) -> Result<()> {
-        for shard in 0..self.target.len() {
-            if self.followed[shard] < self.target[shard].height {
+        let heights = Vec::from_iter(self.progress.target.iter().map(|tip| tip.height));
+        if self.progress.followed == heights && self.progress.named == heights[0] {
+            return Ok(());
+        }
+        self.save()?;
+        for (shard, height) in heights.iter().enumerate() {
+            if self.progress.followed[shard] < *height {
                 self.erase(shard)?;
                 self.follow(shard)?;
             }
         }
-        if self.named < self.target[0].height {
+        if self.progress.named < heights[0] {
             self.add_accounts()?;
-            self.named = self.target[0].height;
+            self.progress.named = heights[0];
         }
-        Ok(())
+        self.save()
+    }
+
+    fn save(&mut self) -> Result<()> {
+        self.progress.accounts = self.service.feed.accounts.load(Relaxed);
+        self.index.save(&purpose(self.service), &self.progress)
     }
 
     fn erase(&self, shard: usize) -> Result<()> {
-        for erasure in self.client(shard).erasures(Height(self.followed[shard] + 1)).items() {
-            for target in erasure?.targets {
-                let was_account =
-                    self.index.erase(target.transaction_id, self.target.len() as u8)?;
-                self.service.feed.accounts.fetch_sub(was_account.into(), Relaxed);
-            }
+        let from = Height(self.progress.followed[shard] + 1);
+        for erasure in self.client(shard).erasures(from).items() {
+            erasure?.targets.iter().try_for_each(|it| self.index.erase(it.transaction_id))?;
         }
         Ok(())
     }
 
     fn follow(&mut self, shard: usize) -> Result<()> {
-        let last = self.target[shard].height;
-        if last - self.followed[shard] > self.service.feed.accounts.load(Relaxed) + BLOCKS_READ_MAX
+        let last = self.progress.target[shard].height;
+        if last - self.progress.followed[shard]
+            > self.service.feed.accounts.load(Relaxed) + BLOCKS_READ_MAX
         {
-            let mut all = self.index.accounts(Named::end_of(0), self.named).peekable();
+            let mut all = self.index.accounts(Named::end_of(0), self.progress.named).peekable();
             while all.peek().is_some() {
                 let some = all.by_ref().take(ACCOUNTS_AT_ONCE).collect::<Result<Vec<_>>>()?;
-                self.copy_statements(shard, &some, self.followed[shard], last)?;
+                self.copy_statements(shard, &some, self.progress.followed[shard], last)?;
             }
             drop(all);
-            self.followed[shard] = last;
+            self.progress.followed[shard] = last;
         }
-        while self.followed[shard] < last {
-            let after = self.followed[shard];
+        while self.progress.followed[shard] < last {
+            let after = self.progress.followed[shard];
             let (height, keys) = blocks::keys_after(
                 self.client(shard),
                 &self.index,
-                self.founders[shard],
+                self.progress.founders[shard],
                 after,
                 last,
             )?;
             let own = keys.iter().filter_map(|key| self.index.account(key).transpose());
             self.copy_statements(shard, &own.collect::<Result<Vec<_>>>()?, after, height)?;
-            self.followed[shard] = height;
+            self.progress.followed[shard] = height;
         }
         Ok(())
     }
 
-    /// Adds the accounts whose names were kept since the last update, with all their movements.
+    /// Adds the accounts that were opened since the last update, with all their movements.
     fn add_accounts(&self) -> Result<()> {
-        let heights = Height(self.named + 1)..=Height(self.target[0].height);
-        self.service.directory.visit_kept(self.service, heights, &mut |kept| {
+        let heights = Height(self.progress.named + 1)..=Height(self.progress.target[0].height);
+        self.service.directory.visit_opened(self.service, heights, &mut |opened: Vec<(
+            Nameless,
+            Height,
+        )>| {
             let mut accounts = Vec::new();
-            let mut entries = Vec::new();
-            for listed in kept {
-                if self.index.account(&listed.key)?.is_none() {
-                    accounts.push(self.index.describe(listed.key, &listed.name, listed.height.0));
-                    entries.push(listed.entry);
+            for (account, height) in opened {
+                if self.index.account(&account.key)?.is_none() {
+                    accounts.push(Account::of(&account, height.0));
                 }
             }
-            for (shard, tip) in self.target.iter().enumerate() {
+            for (shard, tip) in self.progress.target.iter().enumerate() {
                 self.copy_statements(shard, &accounts, 0, tip.height)?;
             }
-            for (account, entry) in accounts.iter().zip(entries) {
-                self.index.add_account(account, entry)?;
+            for account in &accounts {
+                self.index.add_account(account)?;
                 self.service.feed.accounts.fetch_add(1, Relaxed);
             }
             Ok(())
@@ -318,4 +357,9 @@ impl<'a> Builder<'a> {
     fn client(&self, shard: usize) -> &'a Client {
         &self.service.ledger.all()[shard]
     }
+}
+
+/// What the rows depend on, besides the ledger and the secret.
+fn purpose(service: &Service) -> String {
+    format!("{} {}", env!("CARGO_PKG_VERSION"), service.accounts.describe_files())
 }

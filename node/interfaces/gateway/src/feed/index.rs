@@ -7,34 +7,36 @@
 //! | `REFERENCED`: transaction, shard, position | nothing; it finds the references that an erasure removes |
 //! | `ACCOUNT`: key | the account |
 //! | `NAMED`: height, beginning of the key | the key |
-//! | `ENTRY`: the transaction that keeps its name | the key |
+//! | `PROGRESS` | how far the builder has come, and for which release and keys |
 //! | `HELD`: an asset, by its id on a shard, of which an account was party to a hold | `null` |
 //!
-//! A *scope* is a name or one of its prefixes, and a *facet* is what a filter asks for. Both are hashed with a salt that
-//! is only in memory, so the files alone cannot confirm a guess of a name or a reference.
+//! A *facet* is what a filter asks for. It is hashed with a salt from the secret, as the prefix of a [`Scope`] is, so the
+//! files alone cannot confirm a guess of a name or a reference.
+//!
+//! After a crash, the tree has all writes up to some point. So it never has a progress without the rows before that.
 
 #[cfg(test)]
 use std::sync::atomic::AtomicUsize;
 use std::{
-    env,
     fmt::Display,
+    fs,
     ops::Bound,
+    path::PathBuf,
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-use cairn_base::clock::random;
-use cairn_client::{ErrorCode, PublicKey, TransactionId};
+use cairn_client::{ErrorCode, PublicKey, TransactionId, directory::Nameless};
 use cairn_store::sorted::partitioned_options;
-use fjall::{Database, Keyspace};
+use fjall::{Database, Keyspace, PersistMode};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 
 use super::{
     cursor::{Named, Position},
+    home::Home,
     rows::Row,
-    scratch::Scratch,
 };
-use crate::rejection::Rejection;
+use crate::{directory::Scope, rejection::Rejection};
 
 const CACHE_BYTES: u64 = 8 << 20;
 
@@ -49,13 +51,13 @@ const LIST: &[u8] = b"l";
 const REFERENCED: &[u8] = b"t";
 const ACCOUNT: &[u8] = b"a";
 const NAMED: &[u8] = b"n";
-const ENTRY: &[u8] = b"e";
+const PROGRESS: &[u8] = b"p";
 const HELD: &[u8] = b"h";
 
 type Result<T> = std::result::Result<T, Rejection>;
 
-/// The salted hash of a scope or a facet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The salted hash of a facet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Tag(u128);
 
 /// A property by which rows are listed.
@@ -65,59 +67,113 @@ pub(crate) enum Facet<'a> {
     Asset(TransactionId),
     Counterparty(PublicKey),
     Reference(&'a str),
+    /// See [`Index::group`].
+    Group(Tag),
     /// The reference is sealed.
     Sealed,
     /// The reference is sealed for none of the gateway's accounts.
     Closed,
 }
 
-/// An account whose name is kept.
+/// An account that was opened.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Account {
     pub(super) key: PublicKey,
-    /// The height of the first shard at which its name was kept.
+    /// The height of the first shard at which its name was first kept.
     pub(super) named: u64,
-    /// Of its whole name, and then of each prefix.
-    pub(super) scopes: Vec<Tag>,
+    /// See [`Scope::all_of`].
+    pub(super) scopes: Vec<Scope>,
 }
 
 pub(super) struct Index {
     tree: Keyspace,
-    _database: Database,
-    salt: [u8; 32],
-    has_failed: AtomicBool,
+    database: Database,
+    /// It is dropped after the tree.
+    files: Files,
+    salt: u128,
     /// The number of keys that were read.
     #[cfg(test)]
     pub(super) reads: AtomicUsize,
 }
 
+/// The directory of an index, which is removed with a void one.
+struct Files {
+    path: PathBuf,
+    is_void: AtomicBool,
+}
+
+impl Account {
+    pub(super) fn of(account: &Nameless, named: u64) -> Self {
+        Self { key: account.key, named, scopes: Scope::all_of(account).collect() }
+    }
+}
+
 impl Index {
-    /// An empty index, whose files are removed with it.
-    pub(super) fn create(scratch: &Scratch) -> Result<Self> {
-        let builder = Database::builder(scratch.new_path().map_err(failed)?).temporary(true);
-        let builder = builder.cache_size(CACHE_BYTES).max_journaling_size(JOURNAL_BYTES);
-        let builder = builder.manual_journal_persist(true).max_cached_files(Some(64));
-        let database = builder.worker_threads(1).open().map_err(failed)?;
+    /// An empty index.
+    pub(super) fn create(home: &Home, salt: u128) -> Result<Self> {
+        Self::open(home.new_path().map_err(failed)?, salt)
+    }
+
+    /// The index that an earlier process has saved for this salt and this purpose, with its progress. It removes all others.
+    pub(super) fn reopen<T: DeserializeOwned>(
+        home: &Home,
+        salt: u128,
+        purpose: &str,
+    ) -> Option<(Self, T)> {
+        let mut found = None;
+        for path in home.paths().ok()? {
+            let Ok(index) = Self::open(path, salt) else { continue };
+            match index.get::<(Tag, T)>(PROGRESS) {
+                Ok(Some((tag, progress)))
+                    if found.is_none() && tag == index.hash(b'p', purpose.as_bytes()) =>
+                {
+                    found = Some((index, progress));
+                }
+                _ => index.discard(),
+            }
+        }
+        found
+    }
+
+    fn open(path: PathBuf, salt: u128) -> Result<Self> {
+        let files = Files { path, is_void: AtomicBool::new(true) };
+        let builder = Database::builder(&files.path).cache_size(CACHE_BYTES);
+        let builder = builder.max_journaling_size(JOURNAL_BYTES).manual_journal_persist(true);
+        let database =
+            builder.max_cached_files(Some(64)).worker_threads(1).open().map_err(failed)?;
         let options =
             || partitioned_options().max_memtable_size(MEMTABLE_BYTES).manual_journal_persist(true);
+        let tree = database.keyspace("feed", options).map_err(failed)?;
+        files.is_void.store(false, Relaxed);
         Ok(Self {
-            tree: database.keyspace("feed", options).map_err(failed)?,
-            _database: database,
-            salt: random(),
-            has_failed: AtomicBool::new(false),
+            tree,
+            database,
+            files,
+            salt,
             #[cfg(test)]
             reads: AtomicUsize::new(0),
         })
     }
 
-    /// Whether a read or a write has failed, as on a full disk. The index must then be built again.
-    pub(super) fn has_failed(&self) -> bool {
-        self.has_failed.load(Relaxed)
+    /// Hands a progress, and all writes before it, to the operating system.
+    pub(super) fn save(&self, purpose: &str, progress: &impl Serialize) -> Result<()> {
+        self.put(PROGRESS.to_vec(), &(self.hash(b'p', purpose.as_bytes()), progress))?;
+        self.database.persist(PersistMode::Buffer).map_err(|it| self.fail(it))
     }
 
-    /// The tag of a name, or of a prefix that is empty or ends with `:`.
-    pub(super) fn scope(&self, text: &str) -> Tag {
-        self.hash(b's', text.as_bytes())
+    pub(super) fn discard(&self) {
+        self.files.is_void.store(true, Relaxed);
+    }
+
+    /// Whether it is discarded, or a read or a write has failed, as on a full disk. It must then be built again.
+    pub(super) fn is_void(&self) -> bool {
+        self.files.is_void.load(Relaxed)
+    }
+
+    /// The rows of a group have the same asset and the same counterparties.
+    pub(super) fn group(&self, row: &Row) -> Tag {
+        let parties = row.counterparties.iter().flat_map(|key| key.0);
+        self.hash(b'g', &Vec::from_iter(row.asset.0.into_iter().chain(parties)))
     }
 
     pub(super) fn facet(&self, facet: Facet<'_>) -> Tag {
@@ -128,13 +184,8 @@ impl Index {
             Facet::Asset(id) => self.hash(b'a', &id.0),
             Facet::Counterparty(key) => self.hash(b'c', &key.0),
             Facet::Reference(text) => self.hash(b'r', text.as_bytes()),
+            Facet::Group(tag) => tag,
         }
-    }
-
-    pub(super) fn describe(&self, key: PublicKey, name: &str, named: u64) -> Account {
-        let prefixes = name.match_indices(':').map(|(at, _)| &name[..=at]);
-        let scopes = [name, ""].into_iter().chain(prefixes).map(|text| self.scope(text));
-        Account { key, named, scopes: scopes.collect() }
     }
 
     pub(super) fn account(&self, key: &PublicKey) -> Result<Option<Account>> {
@@ -142,9 +193,8 @@ impl Index {
     }
 
     /// Adds an account after its rows.
-    pub(super) fn add_account(&self, account: &Account, entry: TransactionId) -> Result<()> {
+    pub(super) fn add_account(&self, account: &Account) -> Result<()> {
         self.put([NAMED, &Named::of(account).to_bytes()].concat(), &account.key)?;
-        self.put([ENTRY, &entry.0].concat(), &account.key)?;
         self.put([ACCOUNT, &account.key.0].concat(), account)
     }
 
@@ -192,7 +242,7 @@ impl Index {
     /// The positions of a list on one shard, after one position and up to another.
     pub(super) fn list(
         &self,
-        scope: Tag,
+        scope: Scope,
         facet: Tag,
         shard: u8,
         after: Position,
@@ -207,9 +257,8 @@ impl Index {
         })
     }
 
-    /// Removes what follows from an erased transaction: its reference, or the account whose name it has kept. Returns
-    /// whether it has removed an account.
-    pub(super) fn erase(&self, id: TransactionId, shards: u8) -> Result<bool> {
+    /// Removes the references that follow from an erased transaction.
+    pub(super) fn erase(&self, id: TransactionId) -> Result<()> {
         for entry in self.tree.prefix([REFERENCED, &id.0].concat()) {
             let (shard, position) = place_in(&entry.key().map_err(|it| self.fail(it))?);
             let Some(row) = self.row(shard, position)? else { continue };
@@ -218,37 +267,14 @@ impl Index {
             self.remove(self.reference_keys(&account, &place, &row))?;
             self.put([ROW, &place].concat(), &Row { reference: None, is_sealed: false, ..row })?;
         }
-        let entry = [ENTRY, &id.0].concat();
-        let Some(key) = self.get(&entry)? else { return Ok(false) };
-        let account = self.account(&key)?;
-        if let Some(account) = &account {
-            self.remove_account(account, shards)?;
-        }
-        self.remove(vec![entry])?;
-        Ok(account.is_some())
-    }
-
-    fn remove_account(&self, account: &Account, shards: u8) -> Result<()> {
-        let (own, all) = (account.scopes[0], self.facet(Facet::All));
-        for shard in 0..shards {
-            for position in self.list(own, all, shard, Position::START, Position::end_of(u64::MAX))
-            {
-                let position = position?;
-                let Some(row) = self.row(shard, position)? else { continue };
-                let place = place(shard, position);
-                self.remove(self.reference_keys(account, &place, &row))?;
-                self.remove(self.lasting_keys(account, &place, &row))?;
-                self.remove(vec![[ROW, &place].concat()])?;
-            }
-        }
-        let named = [NAMED, &Named::of(account).to_bytes()].concat();
-        self.remove(vec![named, [ACCOUNT, &account.key.0].concat()])
+        Ok(())
     }
 
     /// The keys of a row that no erasure of its transaction removes.
     fn lasting_keys(&self, account: &Account, place: &[u8], row: &Row) -> Vec<Vec<u8>> {
         let parties = row.counterparties.iter().copied().map(Facet::Counterparty);
-        let facets = [Facet::All, Facet::Asset(row.asset)].into_iter().chain(parties);
+        let facets = [Facet::All, Facet::Asset(row.asset), Facet::Group(self.group(row))];
+        let facets = facets.into_iter().chain(parties);
         list_keys(account, facets.map(|facet| self.facet(facet)), place)
     }
 
@@ -264,7 +290,10 @@ impl Index {
     }
 
     fn hash(&self, kind: u8, bytes: &[u8]) -> Tag {
-        let hash = Sha256::new().chain_update(self.salt).chain_update([kind]).chain_update(bytes);
+        let hash = Sha256::new()
+            .chain_update(self.salt.to_be_bytes())
+            .chain_update([kind])
+            .chain_update(bytes);
         Tag(u128::from_be_bytes(*hash.finalize().first_chunk().expect("it has 32 bytes")))
     }
 
@@ -288,13 +317,22 @@ impl Index {
     }
 
     fn fail(&self, error: impl Display) -> Rejection {
-        self.has_failed.store(true, Relaxed);
+        self.discard();
         failed(error)
     }
 
     fn count_read(&self) {
         #[cfg(test)]
         self.reads.fetch_add(1, Relaxed);
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        if *self.is_void.get_mut() {
+            // Ignore errors: the next process removes what is left.
+            let _ = fs::remove_dir_all(&self.path);
+        }
     }
 }
 
@@ -308,7 +346,7 @@ fn place_in(key: &[u8]) -> (u8, Position) {
     (rest[rest.len() - 1], Position::from_bytes(*position))
 }
 
-fn list_key(scope: Tag, facet: Tag, place: &[u8]) -> Vec<u8> {
+fn list_key(scope: Scope, facet: Tag, place: &[u8]) -> Vec<u8> {
     [LIST, &scope.0.to_be_bytes(), &facet.0.to_be_bytes(), place].concat()
 }
 
@@ -319,8 +357,7 @@ fn list_keys(account: &Account, facets: impl Iterator<Item = Tag>, place: &[u8])
 
 fn failed(error: impl Display) -> Rejection {
     let why = format!(
-        "the gateway cannot keep the index of its feed in {}: {error}. Set TMPDIR to a directory with room",
-        env::temp_dir().display()
+        "the gateway cannot keep the index of its feed: {error}. Repeat the request, or set `index_dir` to a directory with room"
     );
     Rejection::new(ErrorCode::StoreUnavailable, why)
 }

@@ -34,7 +34,7 @@ pub(crate) struct Row {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) origins: Vec<TransactionId>,
     pub(super) reference: Option<Tag>,
-    pub(super) is_sealed: bool,
+    pub(crate) is_sealed: bool,
 }
 
 /// The metadata of a transaction, without its terms.

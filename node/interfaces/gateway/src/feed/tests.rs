@@ -1,38 +1,48 @@
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::{
+    env, fs,
+    path::PathBuf,
+    sync::{Arc, atomic::Ordering::Relaxed},
+};
 
+use cairn_base::clock::random;
 use cairn_client::{Decimals, PublicKey, TransactionId, api::accounts::Amounts};
 use sha2::{Digest, Sha256};
 
 use super::{
     blocks::Tip,
     cursor::{Cursor, Position, short},
-    index::{Facet, Index},
+    home::Home,
+    index::{Account, Facet, Index},
     rows::Row,
-    scratch::Scratch,
     view::{Selection, View},
 };
+use crate::directory::Scope;
 
 /// An index in which each block has its height as its time.
 struct World {
     index: Arc<Index>,
-    scratch: Scratch,
+    place: PathBuf,
 }
 
 impl World {
     fn new() -> Self {
-        let scratch = Scratch::default();
-        Self { index: Arc::new(Index::create(&scratch).unwrap()), scratch }
+        let place = env::temp_dir().join(hex::encode(random::<8>()));
+        let index = Index::create(&Home::new(None, place.clone()), 1).unwrap();
+        Self { index: Arc::new(index), place }
     }
 
-    /// Adds an account with a movement in each of these blocks, whose reference is that height.
+    /// Adds an account with a movement in each of these blocks, whose reference is that height, and its asset the
+    /// remainder of that by 100.
     fn add(&self, name: &str, named: u64, blocks: &[(u8, u64)]) {
-        let account = self.index.describe(PublicKey(hash(name)), name, named);
+        let prefixes = name.match_indices(':').map(|(at, _)| &name[..=at]);
+        let scopes = [name, ""].into_iter().chain(prefixes).map(scope_of).collect();
+        let account = Account { key: PublicKey(hash(name)), named, scopes };
         for &(shard, height) in blocks {
             let row = Row {
                 account: account.key,
                 named,
                 transaction: transaction(height),
-                asset: TransactionId::default(),
+                asset: transaction(height % 100),
                 height,
                 kind: "sent".to_owned(),
                 decimals: Decimals(0),
@@ -47,7 +57,7 @@ impl World {
                 Position { time_ms: height, index: 0, account: short(&account.key), part: 0 };
             self.index.add_row(&account, shard, position, &row).unwrap();
         }
-        self.index.add_account(&account, TransactionId(hash(name))).unwrap();
+        self.index.add_account(&account).unwrap();
     }
 
     fn view(&self, heights: [u64; 2]) -> View {
@@ -58,7 +68,7 @@ impl World {
 
 impl Drop for World {
     fn drop(&mut self) {
-        self.scratch.remove();
+        let _ = fs::remove_dir_all(&self.place);
     }
 }
 
@@ -70,8 +80,12 @@ fn transaction(height: u64) -> TransactionId {
     TransactionId(hash(&height.to_string()))
 }
 
-fn of<'a>(scope: &'a str, facet: Facet<'a>) -> Selection<'a> {
-    let scopes = vec![scope];
+fn scope_of(text: &str) -> Scope {
+    Scope::of_account(&PublicKey(hash(text)))
+}
+
+fn of<'a>(scope: &str, facet: Facet<'a>) -> Selection<'a> {
+    let scopes = vec![scope_of(scope)];
     Selection { scopes, facet, asset: None, counterparty: None, since_ms: 0, until_ms: u64::MAX }
 }
 
@@ -81,7 +95,7 @@ fn page(view: &View, selection: &Selection<'_>, cursor: &mut Cursor, most: usize
     let mut take = |found: super::Found| {
         let has_room = heights.len() < most;
         heights.extend(has_room.then_some(found.row.height));
-        has_room
+        Ok(has_room)
     };
     view.walk(selection, cursor, &mut take).unwrap();
     *cursor = cursor.to_string().parse().unwrap();
@@ -136,7 +150,7 @@ fn pages_of_any_size_have_the_earlier_movements_of_a_late_name_once() {
 }
 
 #[test]
-fn an_erasure_removes_a_reference_or_an_account() {
+fn an_erasure_removes_a_reference() {
     let world = World::new();
     world.add("ann", 1, &[(0, 2), (1, 3)]);
     world.add("bob", 1, &[(0, 2), (0, 4)]);
@@ -144,12 +158,35 @@ fn an_erasure_removes_a_reference_or_an_account() {
     let listed = |scope, facet| page(&view, &of(scope, facet), &mut view.start(), 9);
     assert_eq!(listed("", Facet::Reference("2")), [2, 2]);
 
-    assert!(!world.index.erase(transaction(2), 2).unwrap());
+    world.index.erase(transaction(2)).unwrap();
     assert_eq!(
         [listed("", Facet::Reference("2")), listed("ann", Facet::All)],
         [vec![], vec![2, 3]]
     );
-    assert!(world.index.erase(TransactionId(hash("ann")), 2).unwrap());
-    assert_eq!([listed("", Facet::Reference("3")), listed("", Facet::All)], [vec![], vec![2, 4]]);
-    assert!(!view.has_account(&PublicKey(hash("ann"))).unwrap());
+}
+
+#[test]
+fn pages_of_sums_have_each_row_once_and_cost_no_more_for_being_many() {
+    let world = World::new();
+    for (at, name) in (0..).zip(["ann", "bob", "cyd"]) {
+        let heights = (1..=3000).filter(|height| height % 3 == at);
+        world.add(name, 1, &Vec::from_iter(heights.map(|it| (u8::from(it % 7 == 0), it))));
+    }
+    let (view, all) = (world.view([3000, 3000]), Selection { since_ms: 51, ..of("", Facet::All) });
+    for limit in [1, 7, 100] {
+        let before = world.index.reads.load(Relaxed);
+        let (mut cursor, mut groups, mut has_ended) = (view.start(), Vec::new(), false);
+        while !has_ended {
+            let mut page = vec![Vec::new(); limit];
+            let mut visit = |place: Option<usize>, row: Row| {
+                place.into_iter().for_each(|place| page[place].push(row.height));
+                Ok(())
+            };
+            has_ended = view.walk_groups(&all, &mut cursor, limit, &mut visit).unwrap();
+            groups.extend(page.into_iter().filter(|heights| !heights.is_empty()));
+        }
+        let expected = (51..151).map(|first| Vec::from_iter((first..=3000).step_by(100)));
+        assert_eq!(groups, Vec::<Vec<u64>>::from_iter(expected), "{limit}");
+        assert!(world.index.reads.load(Relaxed) - before < 5 * 3000, "{limit}");
+    }
 }

@@ -8,10 +8,10 @@ use sha2::{Digest, Sha256};
 use super::{
     blocks::Tip,
     cursor::{Cursor, Named, Position, Restored},
-    index::{Facet, Index, Tag},
+    index::{Facet, Index},
     rows::Row,
 };
-use crate::rejection::Rejection;
+use crate::{directory::Scope, rejection::Rejection};
 
 /// The cursor that follows the last movement.
 const NOW: &str = "now";
@@ -26,8 +26,8 @@ pub(crate) struct View {
 /// The rows that a request asks for.
 #[derive(Clone, Debug)]
 pub(crate) struct Selection<'a> {
-    /// Names, and prefixes that are empty or end with `:`. None of them covers another.
-    pub(crate) scopes: Vec<&'a str>,
+    /// None of them covers another.
+    pub(crate) scopes: Vec<Scope>,
     /// The list that is read. The other fields test its rows.
     pub(crate) facet: Facet<'a>,
     pub(crate) asset: Option<TransactionId>,
@@ -43,14 +43,14 @@ pub(crate) struct Found {
 }
 
 /// Takes a row, or returns `false` to end the walk before it.
-type Take<'a> = &'a mut dyn FnMut(Found) -> bool;
+type Take<'a> = &'a mut dyn FnMut(Found) -> Result<bool>;
 
 impl Selection<'_> {
     /// The same at every replica. `until` is no part of it, because a cursor does not pass that time.
     pub(super) fn digest(&self) -> u64 {
         let reference = if let Facet::Reference(text) = self.facet { Some(text) } else { None };
         let parts = (&self.scopes, reference, self.asset, self.counterparty, self.since_ms);
-        let hash = Sha256::digest(serde_json::json!(parts).to_string());
+        let hash = Sha256::digest(serde_json::to_vec(&parts).expect("it has no map"));
         u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes"))
     }
 }
@@ -88,7 +88,7 @@ impl View {
         cursor: &mut Cursor,
         take: Take<'_>,
     ) -> Result<bool> {
-        let scopes = Vec::from_iter(selection.scopes.iter().map(|text| self.index.scope(text)));
+        let scopes = &selection.scopes;
         let start = self.start();
         for account in self.index.accounts(cursor.named, self.tips[0].height) {
             let account = account?;
@@ -111,7 +111,7 @@ impl View {
         }
         (cursor.named, cursor.late) = (start.named, start.late);
         let ends = self.ends(selection.until_ms);
-        if !self.merge(&scopes, selection, &mut cursor.after, &ends, take)? {
+        if !self.merge(scopes, selection, &mut cursor.after, &ends, take)? {
             return Ok(false);
         }
         cursor.after.iter_mut().zip(ends).for_each(|(after, end)| *after = end.max(*after));
@@ -123,9 +123,9 @@ impl View {
     }
 
     /// Offers the rows of some scopes between two positions of each shard, the oldest first.
-    fn merge(
+    pub(super) fn merge(
         &self,
-        scopes: &[Tag],
+        scopes: &[Scope],
         selection: &Selection<'_>,
         after: &mut [Position],
         last: &[Position],
@@ -150,7 +150,9 @@ impl View {
                     && selection.asset.is_none_or(|asset| row.asset == asset)
                     && selection.counterparty.is_none_or(|key| row.counterparties.contains(&key))
             });
-            if row.is_some_and(|row| !take(Found { shard, position, row })) {
+            if let Some(row) = row
+                && !take(Found { shard, position, row })?
+            {
                 return Ok(false);
             }
             after[shard] = position;

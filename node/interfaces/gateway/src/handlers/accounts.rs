@@ -7,12 +7,12 @@ mod sums;
 use cairn_client::{
     Decimals, ErrorCode, PublicKey,
     api::{accounts::BalanceEntry, registers::AssetStatus},
-    directory::NameList,
+    directory::{NameFilter, NameList, Nameless},
     keys::address_of,
 };
 
 use self::moment::{Funds, Moment, is_final, until_ms};
-pub(crate) use self::sums::sums;
+pub(crate) use self::{moment::wait_until_final, sums::sums};
 use super::{Answer, has_passed, holds, opening::opened};
 use crate::{
     accounts::check_name,
@@ -44,17 +44,30 @@ pub(crate) fn account(call: &Call<'_>) -> Answer {
 }
 
 pub(crate) fn list(call: &Call<'_>) -> Answer {
-    let list = listed(call, limit(call)?.unwrap_or(PAGE_SIZE))?;
+    let list = listed(call, limit(call)?.unwrap_or(PAGE_SIZE), None)?;
     let items = list.names.iter().map(|listed| described(&listed.name, &listed.key));
     Ok(Reply::page(items.collect(), list.next.map(|next| next.to_string())))
 }
 
 pub(crate) fn enter(call: &Call<'_>) -> Answer {
-    let names = call.body.texts("names");
+    const COMPLETE: &str = "complete";
+    let (names, is_complete) =
+        (call.body.texts("names"), call.body.boolean(COMPLETE) == Some(true));
+    let all = Mention { field: COMPLETE.to_owned(), role: Role::AllHolders, name: None };
+    if is_complete && call.authorize_also(&[all]).is_err() {
+        return Err(Rejection::at(
+            COMPLETE,
+            ErrorCode::Forbidden,
+            "needs a grant for all accounts",
+        ));
+    }
     let sent = call.service.directory.enter(call, &names)?;
     let secret = call.service.directory.secret_in_force(call.client)?;
     if secret.moves_all {
         block_on(call.move_all(&names, secret.number))?;
+    }
+    if is_complete {
+        call.service.directory.declare_complete(call)?;
     }
     let items = names.iter().map(|name| described(name, &call.service.accounts.public_key(name)));
     Ok(Reply { sent, ..Reply::page(items.collect(), None) })
@@ -63,12 +76,13 @@ pub(crate) fn enter(call: &Call<'_>) -> Answer {
 pub(crate) fn erase_name(call: &Call<'_>) -> Answer {
     if call.body.boolean(LEAVE_SHARES) != Some(true) && has_shares(call)? {
         let why = format!(
-            "the account has shares, which no list or sum would have without its name: empty it first, or add \
+            "the account has shares, which nobody could spend without its name: empty it first, or add \
              \"{LEAVE_SHARES}\": true"
         );
         return Err(Rejection::own(NOT_POSSIBLE, why).in_field(LEAVE_SHARES));
     }
-    let Some(erasure) = call.service.directory.erase(call, call.account()?)? else {
+    let Some(erasure) = call.service.directory.erase(call, call.parameters.required("name")?)?
+    else {
         return Err(Rejection::at("name", ErrorCode::NotFound, "is not kept on the ledger"));
     };
     Ok(Reply { sent: vec![erasure], ..Reply::of(Object::default().committed(&erasure)) })
@@ -194,14 +208,22 @@ pub(super) fn limit(call: &Call<'_>) -> Result<Option<usize>, Rejection> {
     }
 }
 
-/// The accounts with the parameter `prefix` that the credential may read.
-fn listed(call: &Call<'_>, limit: usize) -> Result<NameList, Rejection> {
+/// The accounts with the parameter `prefix` that the credential may read. See [`NameFilter::remnant`].
+fn listed(
+    call: &Call<'_>,
+    limit: usize,
+    remnant: Option<&dyn Fn(&Nameless) -> bool>,
+) -> Result<NameList, Rejection> {
     let prefix = call.parameters.text("prefix").unwrap_or_default();
     if check_name(prefix).is_err() && check_name(&format!("{prefix}a")).is_err() {
         let why = "must be the beginning of a name, such as `customers:`";
         return Err(Rejection::at("prefix", ErrorCode::ParamInvalid, why));
     }
-    call.service.directory.list(call, limit, |name| is_listed(call, name))
+    call.service.directory.list(
+        call,
+        limit,
+        NameFilter { name: &|name| is_listed(call, name), remnant },
+    )
 }
 
 fn is_listed(call: &Call<'_>, name: &str) -> bool {

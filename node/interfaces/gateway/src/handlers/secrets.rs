@@ -1,6 +1,6 @@
 //! Changes the secret, and moves an account to a signer.
 
-use cairn_client::{ErrorCode, keys::parse_key, ledger::protocol::Protocol};
+use cairn_client::{ErrorCode, directory::NameFilter, keys::parse_key, ledger::protocol::Protocol};
 
 use super::{Answer, accounts::limit};
 use crate::{
@@ -43,7 +43,9 @@ pub(crate) async fn change(call: &Call<'_>) -> Answer {
     call.replace(&pairs).await?;
     let (mut moved, mut lost, mut next) = (0, Vec::new(), None);
     if moves_all {
-        let list = threads.run(|| directory.list(call, limit, |_| true)).await?;
+        let list = threads
+            .run(|| directory.list(call, limit, NameFilter { name: &|_| true, remnant: None }))
+            .await?;
         let names = Vec::from_iter(list.names.iter().map(|listed| listed.name.as_str()));
         lost = call.move_accounts(&names, secret).await?;
         (moved, next) = (names.len() - lost.len(), list.next.as_ref().map(ToString::to_string));

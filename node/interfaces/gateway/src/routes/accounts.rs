@@ -12,11 +12,11 @@ pub(super) static ROUTES: &[Route] = &[
     Route { label: "gateway/eraseName", path: "/v1/accounts/{name}/erase-name", summary: "Erases the name of an empty account",
         action: Action::Names, parameters: &[SIGNING_ACCOUNT], body: Some(&NAME_ERASURE), handler: Direct(accounts::erase_name), ..POST },
     Route { label: "gateway/sumBalances", path: "/v1/balances", summary: "What the listed accounts have together, of each asset",
-        parameters: &[PREFIX, OF_ASSET, FINAL_UNTIL, ACCOUNTS_OF_PAGE, CURSOR], answer: Object(&SUMS), handler: Direct(accounts::sums), ..GET },
+        parameters: &[PREFIX, OF_ASSET, FINAL_UNTIL, ACCOUNTS_OF_PAGE, CURSOR], answer: Object(&SUMS), handler: Direct(accounts::sums), ..FINAL_GET },
     Route { label: "gateway/getAccount", path: "/v1/accounts/{name}", summary: "The address of an account that was opened",
         parameters: &[ACCOUNT], answer: Object(&ADDRESS), handler: Direct(accounts::account), ..GET },
     Route { label: "gateway/listBalances", path: "/v1/accounts/{name}/balances", summary: "What an account has of each asset",
-        parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, FINAL_UNTIL], answer: Object(&BALANCE_PAGE), handler: Direct(accounts::balances), ..GET },
+        parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, FINAL_UNTIL], answer: Object(&BALANCE_PAGE), handler: Direct(accounts::balances), ..FINAL_GET },
     Route { label: "gateway/getStatement", path: "/v1/accounts/{name}/statement", summary: "The movements of an account",
         parameters: &[ACCOUNT, OF_ASSET, LIMIT, CURSOR, ORDER, READER, SINCE, UNTIL], answer: Object(&STATEMENT_PAGE),
         handler: Direct(accounts::statement), ..GET },
@@ -34,7 +34,7 @@ const ACCOUNTS_OF_PAGE: Field = optional(
 pub(super) const ERASED_NAMES: Field = optional(
     "erased_names",
     NUMBER,
-    "How often this gateway has erased a name. The answer lacks those accounts, unless they were opened again",
+    "How many names were erased without `erase-name`, or by an earlier release. The answer lacks those accounts, unless they were opened again",
 );
 
 const FINAL_UNTIL: Field = Field {
@@ -48,14 +48,18 @@ const EXPIRED_HOLDS: Field = optional(
     "The part of `amount` that is in expired holds. A statement has it once a payment or a cancellation has taken it back",
 );
 
+#[rustfmt::skip]
 const NEW_NAMES: Schema = Schema {
     name: "NewNames",
-    fields: &[required("names", List(&Name(Signer)), "Up to 100 accounts")],
+    fields: &[
+        required("names", List(&Name(Signer)), "Up to 100 accounts"),
+        optional("complete", Boolean, "After `ACCOUNTS_UNCONFIRMED`: with these, all accounts are opened again. It needs a grant for all accounts"),
+    ],
 };
 
 #[rustfmt::skip]
 const NAME_ERASURE: Schema = Schema { name: "NameErasure", fields: &[
-    optional("leave_shares", Boolean, "Erase it although the account has shares. No list or sum has them afterwards"),
+    optional("leave_shares", Boolean, "Erase it although the account has shares. Sums keep them, but only the name can spend them"),
 ]};
 
 #[rustfmt::skip]

@@ -10,7 +10,7 @@ pub(super) static ROUTES: &[Route] = &[
         answer: Object(&PAGE), handler: Direct(movements::list), ..GET },
     Route { label: "gateway/sumMovements", path: "/v1/movements/sums", summary: "The sums of those movements, by counterparty and asset",
         parameters: &[OF_ACCOUNT, PREFIX, OF_ASSET, COUNTERPARTY, COUNTERPARTY_ADDRESS, SINCE, UNTIL, LIMIT, CURSOR],
-        answer: Object(&SUM_PAGE), handler: Direct(movements::sums), ..GET },
+        answer: Object(&SUM_PAGE), handler: Direct(movements::sums), ..FINAL_GET },
 ];
 
 const OF_ACCOUNT: Field = optional("account", Name(Holder), "Only the movements of this account");
@@ -54,7 +54,8 @@ const COUNTERPARTY_SHOWN: Schema = Schema { name: "Counterparty", fields: &[
 const MOVEMENT: Schema = Schema { name: "Movement", fields: &[
     required("id",        Text,   "The same at every replica, and in every delivery"),
     TIME,
-    required("account",   Text,   "The name of the account"),
+    optional("account",   Text,   "The name of the account, unless that is erased"),
+    optional("account_address", Text, "Its address, in place of an erased name"),
     required("kind",      Text,   "What it means for the account, as in a statement"),
     required("amount",    Amount, "The change of what the account owns alone; negative for a payment"),
     optional("held",      Amount, "The change of what it has put into holds"),

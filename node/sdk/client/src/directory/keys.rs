@@ -15,8 +15,8 @@ use crate::{
     keys::{MasterSecret, successor_of},
 };
 
-/// Zeros pad every name to this length, which is more than the longest has. With nonce and tag it makes 160 bytes.
-const PADDED_BYTES: usize = 132;
+/// Zeros pad each text so that, with nonce and tag, it takes a multiple of this length. The longest name takes one.
+const PADDED_BYTES: usize = 160;
 
 /// The third index of each key's path.
 const KEEPER: u32 = 0;
@@ -50,7 +50,7 @@ impl DirectoryKeys {
     pub(super) fn successor(&self, secret: &MasterSecret) -> Self {
         let own = Self::of(secret);
         let keeper = successor_of(&self.keeper, &own.keeper).into();
-        let administrator = own.administrator.signing_for(self.administrator.public()).into();
+        let administrator = successor_of(&self.administrator, &own.administrator).into();
         Self { keeper, administrator, ..own }
     }
 
@@ -59,12 +59,22 @@ impl DirectoryKeys {
         hash(&self.hashing, &[&slot.account.0[..], &slot.generation.to_be_bytes()].concat())
     }
 
+    /// The text of the idempotency key of a statement by the administrator.
+    pub(super) fn statement_text(&self, text: &str) -> String {
+        hash(&self.hashing, format!("statement {text}").as_bytes())
+    }
+
+    pub(super) fn tag(&self, text: &str) -> u128 {
+        let hash = hmac::sign(&self.hashing, format!("tag {text}").as_bytes());
+        u128::from_be_bytes(hash.as_ref().as_chunks().0[0])
+    }
+
     /// A random nonce, the ciphertext and its tag, as hexadecimal digits.
-    pub(super) fn encrypt(&self, name: &str) -> String {
-        assert!(name.len() <= PADDED_BYTES, "the name was checked");
+    pub(super) fn encrypt(&self, text: &str) -> String {
+        let overhead = NONCE_LEN + CHACHA20_POLY1305.tag_len();
         let nonce: [u8; NONCE_LEN] = clock::random();
-        let mut bytes = name.as_bytes().to_vec();
-        bytes.resize(PADDED_BYTES, 0);
+        let mut bytes = text.as_bytes().to_vec();
+        bytes.resize((text.len() + overhead).next_multiple_of(PADDED_BYTES) - overhead, 0);
         self.encryption
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes)
             .expect("the text is short");

@@ -3,7 +3,7 @@
 use std::{fmt, ops::RangeInclusive, str::FromStr};
 
 use super::{
-    Directory, KeyOf,
+    Directory, KeyOf, Nameless,
     known::{Entry, KnownEntries, NEWEST},
     outputs_of,
 };
@@ -19,8 +19,10 @@ const PAGES_MAX: usize = 200;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ListedName {
-    /// The name.
+    /// The name. It is empty if the account is listed by its remnant.
     pub name: String,
+    /// That remnant.
+    pub remnant: Option<Nameless>,
     /// The key of its account.
     pub key: PublicKey,
     /// The transaction that keeps it.
@@ -51,12 +53,22 @@ pub struct ListPosition {
     page: String,
 }
 
+/// The accounts that a list has.
+#[derive(Clone, Copy)]
+pub struct NameFilter<'a> {
+    /// Tests a name.
+    pub name: &'a dyn Fn(&str) -> bool,
+    /// With this test, an account that has a remnant is listed by that, in the place of its first entry. So neither an
+    /// erasure nor a new entry changes the list.
+    pub remnant: Option<&'a dyn Fn(&Nameless) -> bool>,
+}
+
 /// Selects the names of one call.
 struct Wanted<'a> {
     limit: usize,
     /// Later entries are left out, so that a list that grows has an end.
     height: Height,
-    name: &'a dyn Fn(&str) -> bool,
+    filter: NameFilter<'a>,
     key_of: KeyOf<'a>,
 }
 
@@ -71,14 +83,14 @@ impl Directory {
         known: &KnownEntries,
         from: Option<ListPosition>,
         limit: usize,
-        is_wanted: impl Fn(&str) -> bool,
+        filter: NameFilter<'_>,
         key_of: KeyOf<'_>,
     ) -> Result<Option<NameList>> {
         client.chain_for_terms()?;
         let current = client.current_height()?;
         let from =
             from.unwrap_or(ListPosition { height: current, after: None, page: String::new() });
-        let wanted = Wanted { limit, height: from.height, name: &is_wanted, key_of };
+        let wanted = Wanted { limit, height: from.height, filter, key_of };
         if from.page.is_empty()
             && let Some(entries) = self.all_entries(client, known, current)?
         {
@@ -92,7 +104,7 @@ impl Directory {
         self.list_by_pages(client, from, &wanted, current)
     }
 
-    /// Visits the names that were kept at these heights and are not erased: a page at a time, the newest first.
+    /// Visits the accounts that were opened at these heights, also those with a remnant: a page at a time, the newest first.
     pub fn visit_kept<E: From<Error>>(
         &self,
         client: &Client,
@@ -101,7 +113,8 @@ impl Directory {
         visit: &mut dyn FnMut(Vec<ListedName>) -> Result<(), E>,
     ) -> Result<(), E> {
         client.chain_for_terms()?;
-        let wanted = Wanted { limit: usize::MAX, height: *heights.end(), name: &|_| true, key_of };
+        let filter = NameFilter { name: &|_| true, remnant: Some(&|_| true) };
+        let wanted = Wanted { limit: usize::MAX, height: *heights.end(), filter, key_of };
         let query = outputs_of(&self.keys.keeper.public()).sort("-height").page_size(NEWEST);
         let mut pages = client.outputs(query).at_least(wanted.height);
         while let Some(page) = pages.next().transpose()? {
@@ -172,15 +185,9 @@ impl Directory {
         names: &mut Vec<ListedName>,
     ) -> Result<()> {
         let entries = entries.iter().take_while(|entry| entry.height <= wanted.height);
-        let mut candidates = entries.filter_map(|entry| {
-            let name = entry.name.as_deref().filter(|name| (wanted.name)(name))?;
-            Some(ListedName {
-                name: name.to_owned(),
-                key: (wanted.key_of)(name),
-                entry: entry.id,
-                height: entry.height,
-            })
-        });
+        let NameFilter { name: is_wanted, remnant: is_wanted_remnant } = wanted.filter;
+        let mut candidates = entries
+            .filter(|entry| entry.name.as_deref().map_or(is_wanted_remnant.is_some(), is_wanted));
         // The parts grow, so that many copies cost few requests.
         let mut size = wanted.limit.saturating_add(1);
         while names.len() <= wanted.limit {
@@ -188,11 +195,26 @@ impl Directory {
             if part.is_empty() {
                 break;
             }
-            let slots =
-                self.slots(client, &Vec::from_iter(part.iter().map(|listed| listed.key)))?;
-            let kept = part.into_iter().zip(slots);
-            let kept = kept.filter(|(listed, slot)| slot.entry == Some(listed.entry));
-            names.extend(kept.map(|(listed, _)| listed));
+            let keys = part.iter().filter_map(|entry| entry.name.as_deref()).map(wanted.key_of);
+            let mut slots = self.slots(client, &Vec::from_iter(keys))?.into_iter();
+            // A remnant precedes its erasure, so these have every account that the slots have lost.
+            let remnants = is_wanted_remnant.map(|_| self.remnants(client)).transpose()?;
+            let remnants = remnants.unwrap_or_default();
+            for &Entry { id: entry, height, ref name } in part {
+                let named = name.as_deref().and_then(|name| Some((name, slots.next()?)));
+                if let Some(account) = remnants.at(&entry) {
+                    if is_wanted_remnant.is_some_and(|test| test(account)) {
+                        let (key, remnant) = (account.key, Some(account.clone()));
+                        names.push(ListedName { name: String::new(), remnant, key, entry, height });
+                    }
+                } else if let Some((name, slot)) = named
+                    && slot.entry == Some(entry)
+                    && !remnants.has(&slot.account)
+                {
+                    let (name, key) = (name.to_owned(), slot.account);
+                    names.push(ListedName { name, remnant: None, key, entry, height });
+                }
+            }
             size = size.saturating_mul(2);
         }
         Ok(())

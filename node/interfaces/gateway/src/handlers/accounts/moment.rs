@@ -1,10 +1,11 @@
 //! The time of a balance: whether it is final, and which holds have expired by then.
 
-use std::{collections::HashMap, thread, time::Duration};
+use std::{collections::HashMap, time::Duration};
 
 use cairn_api::pages::parse_moment;
 use cairn_base::clock::{self, Stopwatch};
 use cairn_client::{Height, PublicKey, Query, TransactionId, api::accounts::BalanceEntry};
+use tokio::time::sleep;
 
 use crate::{
     call::Call,
@@ -14,7 +15,7 @@ use crate::{
 
 /// A balance waits so long for a block after its time.
 const FINAL_WITHIN: Duration = Duration::from_secs(3);
-const ASKED_EVERY: Duration = Duration::from_millis(100);
+const ASKED_EVERY_MS: u64 = 100;
 
 /// The time of a request's balances.
 #[derive(Default)]
@@ -28,7 +29,7 @@ pub(super) struct Moment {
 pub(super) struct ExpiredHolds(HashMap<TransactionId, [i128; 2]>);
 
 /// What accounts have of an asset, in shares.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq)]
 pub(super) struct Funds {
     /// It includes `expired_holds`.
     pub(super) amount: i128,
@@ -38,22 +39,14 @@ pub(super) struct Funds {
 }
 
 impl Moment {
-    /// The parameter `until` once it is final, or else the present, at this height if there is one.
+    /// The parameter `until` if it is final, or else the present, at this height if there is one.
     pub(super) fn of(call: &Call<'_>, height: Option<Height>) -> Result<Self, Rejection> {
         let Some(time_ms) = until_ms(call)? else {
             let query = height.into_iter().fold(Query::new(), Query::as_of);
             return Ok(Self { time_ms: clock::unix_ms(), query });
         };
-        let waited = Stopwatch::start();
-        let is_near = time_ms < clock::unix_ms() + FINAL_WITHIN.as_millis() as u64;
-        while !is_final(call.ledger, time_ms)? {
-            if !is_near || waited.elapsed() >= FINAL_WITHIN {
-                let why = "the ledger has no block after `until` yet, so the balances of that time can still change: ask \
-                           again after that time. On a quiet ledger, first make a block on every shard by closing a new \
-                           key with POST /v1/accounts/NAME/closed-keys";
-                return Err(Rejection::own(NOT_FINAL, why).in_field("until"));
-            }
-            thread::sleep(ASKED_EVERY);
+        if !is_final(call.ledger, time_ms)? {
+            return Err(not_final());
         }
         Ok(Self { time_ms, query: Query::new().until_ms(time_ms) })
     }
@@ -105,6 +98,28 @@ impl ExpiredHolds {
 pub(super) fn until_ms(call: &Call<'_>) -> Result<Option<u64>, Rejection> {
     let until = call.parameters.text("until").map(|text| parse_moment("until", text, None));
     Ok(until.transpose()?.map(|moment| moment.last_ms))
+}
+
+/// Waits for a block after the parameter `until`, if the request has that.
+pub(crate) async fn wait_until_final(call: &Call<'_>) -> Result<(), Rejection> {
+    let Some(time_ms) = until_ms(call)? else { return Ok(()) };
+    let waited = Stopwatch::start();
+    let is_near = time_ms < clock::unix_ms() + FINAL_WITHIN.as_millis() as u64;
+    while call.ledger.time_ms(&call.service.threads).await? <= time_ms {
+        if !is_near || waited.elapsed() >= FINAL_WITHIN || call.end.has_come() {
+            return Err(not_final());
+        }
+        // All calls wake together, and so share a request.
+        sleep(Duration::from_millis(ASKED_EVERY_MS - clock::unix_ms() % ASKED_EVERY_MS)).await;
+    }
+    Ok(())
+}
+
+fn not_final() -> Rejection {
+    let why = "the ledger has no block after `until` yet, so the balances of that time can still change: ask again \
+               after that time. On a quiet ledger, first make a block on every shard by closing a new key with POST \
+               /v1/accounts/NAME/closed-keys";
+    Rejection::own(NOT_FINAL, why).in_field("until")
 }
 
 /// Whether each shard has a later block, which later reads then see. Nothing else proves that no further block falls

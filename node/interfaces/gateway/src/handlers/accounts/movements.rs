@@ -2,10 +2,7 @@
 
 mod sums;
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    sync::Arc,
-};
+use std::{collections::HashMap, sync::Arc};
 
 use cairn_api::pages::parse_moment;
 use cairn_client::{
@@ -19,6 +16,7 @@ use super::{Answer, PAGE_SIZE, is_final, limit, until_ms};
 use crate::{
     accounts::check_name,
     call::Call,
+    directory::Scope,
     feed::{
         Facet, Found, Metadata, Row, Selection, View, has_own_reference, readers_in, transactions,
     },
@@ -35,6 +33,15 @@ const PAGE_BYTES: usize = 1 << 20;
 
 type Names = HashMap<PublicKey, String>;
 
+#[derive(Default)]
+struct Items {
+    shown: Vec<Object>,
+    /// The size of their metadata.
+    bytes: usize,
+    /// Whether a search has passed over a sealed reference.
+    has_unseen: bool,
+}
+
 pub(crate) fn list(call: &Call<'_>) -> Answer {
     let limit = limit(call)?.unwrap_or(PAGE_SIZE);
     let is_final = until_ms(call)?.map(|time_ms| is_final(call.ledger, time_ms)).transpose()?;
@@ -44,28 +51,30 @@ pub(crate) fn list(call: &Call<'_>) -> Answer {
         None => (view.start(), Vec::new()),
     };
     cursor.keep_to(&selection, call.parameters.text("selection"))?;
-    let erased = check_whole(call, &selection)?;
-    let has_unseen = has_unseen(call, &view, &selection)?;
-    let mut items = Vec::new();
-    let mut bytes = 0;
+    let erased = call.service.directory.check_whole(call, &selection.scopes)?;
+    let mut items = Items { has_unseen: has_unseen(call, &view, &selection)?, ..Items::default() };
     let mut has_ended = false;
-    while !has_ended && items.len() < limit && bytes < PAGE_BYTES && !call.end.has_come() {
-        let most = ROWS_AT_ONCE.min(limit - items.len());
+    while !has_ended
+        && items.shown.len() < limit
+        && items.bytes < PAGE_BYTES
+        && !call.end.has_come()
+    {
+        let most = ROWS_AT_ONCE.min(limit - items.shown.len());
         let mut rows = Vec::new();
         has_ended = view.walk(&selection, &mut cursor, &mut |found| {
             let has_room = rows.len() < most;
             rows.extend(has_room.then_some(found));
-            has_room
+            Ok(has_room)
         })?;
-        bytes += add_items(call, &rows, &mut items)?;
+        add_items(call, &rows, &mut items)?;
     }
     let mut page = Object::default()
-        .list("items", items)
+        .list("items", items.shown)
         .optional_text("next", (!has_ended).then(|| cursor.to_string()))
         .text("cursor", &cursor)
         .optional_json("final", is_final.map(|it| it.to_string()))
         .optional_json("erased_names", erased)
-        .flag("unseen", has_unseen);
+        .flag("unseen", items.has_unseen);
     if !restored.is_empty() {
         let shown = restored.into_iter().map(|it| {
             Object::default().optional_text("shard", it.shard).json("height", &it.height)
@@ -102,7 +111,7 @@ fn select<'a>(call: &'a Call<'_>) -> Result<(Arc<View>, Selection<'a>), Rejectio
 }
 
 /// The accounts of the credential's grants, as far as `account` or `prefix` has them.
-fn scopes<'a>(call: &'a Call<'_>) -> Result<Vec<&'a str>, Rejection> {
+fn scopes(call: &Call<'_>) -> Result<Vec<Scope>, Rejection> {
     let is_prefix = |text: &str| text.strip_suffix(':').is_some_and(|it| check_name(it).is_ok());
     let wanted = match (call.parameters.text("account"), call.parameters.text("prefix")) {
         (Some(_), Some(_)) => return Err(invalid("prefix", "cannot be given with `account`")),
@@ -111,28 +120,12 @@ fn scopes<'a>(call: &'a Call<'_>) -> Result<Vec<&'a str>, Rejection> {
         }
         (account, prefix) => account.or(prefix).unwrap_or_default(),
     };
-    let mut shared = BTreeSet::new();
-    for granted in call.permitted_accounts() {
-        shared.extend(covers(granted, wanted).then_some(wanted));
-        shared.extend(covers(wanted, granted).then_some(granted));
-    }
-    if shared.is_empty() {
+    let scopes = call.scopes(wanted);
+    if scopes.is_empty() {
         let why = "has none of the `accounts` of this credential's grant";
         return Err(Rejection::at("prefix", ErrorCode::Forbidden, why));
     }
-    // A prefix sorts directly before the names that it covers.
-    let mut scopes = Vec::from_iter(shared);
-    scopes.dedup_by(|inner, outer| covers(outer, inner));
     Ok(scopes)
-}
-
-fn covers(outer: &str, inner: &str) -> bool {
-    outer == inner || (outer.is_empty() || outer.ends_with(':')) && inner.starts_with(outer)
-}
-
-fn check_whole(call: &Call<'_>, selection: &Selection<'_>) -> Result<Option<String>, Rejection> {
-    let is_selected = |name: &str| selection.scopes.iter().any(|scope| covers(scope, name));
-    call.service.directory.check_whole(call, is_selected)
 }
 
 fn counterparty(call: &Call<'_>) -> Result<Option<PublicKey>, Rejection> {
@@ -154,19 +147,18 @@ fn has_unseen(call: &Call<'_>, view: &View, selection: &Selection<'_>) -> Result
     }
     let facet = if may_unseal(call, None, None) { Facet::Closed } else { Facet::Sealed };
     let sealed = Selection { facet, ..selection.clone() };
-    Ok(!view.walk(&sealed, &mut view.start(), &mut |_| false)?)
+    Ok(!view.walk(&sealed, &mut view.start(), &mut |_| Ok(false))?)
 }
 
 /// Whether one grant has both accounts, and may open what is sealed for the reader. `None` stands for every account.
 fn may_unseal(call: &Call<'_>, account: Option<&str>, reader: Option<&str>) -> bool {
     let mention = |role, name| Mention { field: String::new(), role, name };
     let reader = mention(Role::Reader, reader);
-    let holder = account.map(|name| mention(Role::Holder, Some(name)));
-    call.authorize_also(&Vec::from_iter(holder.into_iter().chain([reader]))).is_ok()
+    let holder = mention(account.map_or(Role::AllHolders, |_| Role::Holder), account);
+    call.authorize_also(&[holder, reader]).is_ok()
 }
 
-/// Returns the size of their metadata.
-fn add_items(call: &Call<'_>, rows: &[Found], items: &mut Vec<Object>) -> Result<usize, Rejection> {
+fn add_items(call: &Call<'_>, rows: &[Found], items: &mut Items) -> Result<(), Rejection> {
     let mut read = HashMap::<TransactionId, Parsed>::new();
     for (at, shard) in call.ledger.all().iter().enumerate() {
         let of_shard = rows.iter().filter(|found| found.shard == at);
@@ -179,13 +171,19 @@ fn add_items(call: &Call<'_>, rows: &[Found], items: &mut Vec<Object>) -> Result
         keys.extend(&row.counterparties);
     }
     let names = call.service.directory.names(call, &keys)?;
-    let mut bytes = 0;
+    let unnamed =
+        rows.iter().map(|found| &found.row.account).filter(|key| !names.contains_key(key));
+    let unnamed = Vec::from_iter(unnamed);
+    if !unnamed.is_empty() {
+        let remnants = call.service.directory.remnants(call)?;
+        if !unnamed.into_iter().all(|key| remnants.has(key)) {
+            let why = "a validator lacks the name of an account: repeat the request";
+            return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
+        }
+    }
     for found in rows {
         let transaction = &read[&found.row.transaction];
-        let Some(account) = names.get(&found.row.account) else {
-            let why = "a validator lacks the name of an account, or it was erased just now: repeat the request";
-            return Err(Rejection::own(LEDGER_UNAVAILABLE, why));
-        };
+        let account = names.get(&found.row.account).map(String::as_str);
         let open =
             |it: &Parsed| Metadata::opened(it, reader_keys(call, account, it, &names).as_ref());
         let mut metadata = open(transaction);
@@ -196,17 +194,20 @@ fn add_items(call: &Call<'_>, rows: &[Found], items: &mut Vec<Object>) -> Result
         // The ledger decides, because the reference may be erased by now, or sealed against this credential.
         let wanted = call.parameters.text("reference");
         if wanted.is_none() || wanted == metadata.reference.as_deref() {
-            bytes += metadata.json.as_ref().map_or(0, String::len);
+            items.bytes += metadata.json.as_ref().map_or(0, String::len);
             let shard = call.ledger.all()[found.shard].shard_name().map(str::to_owned);
             let shown = item(found, transaction, &names)
                 .optional_text("shard", shard)
                 .optional_text("reference", metadata.reference)
                 .optional_json("metadata", metadata.json)
                 .flag("erased", transaction.mark().is_some());
-            items.push(shown);
+            items.shown.push(shown);
+        } else {
+            // The name of its reader may be erased by now.
+            items.has_unseen |= found.row.is_sealed;
         }
     }
-    Ok(bytes)
+    Ok(())
 }
 
 /// The transactions that may have the reference of a row, the nearest first.
@@ -217,13 +218,13 @@ fn sources(row: &Row) -> impl Iterator<Item = TransactionId> {
 /// The keys of the own readers of a transaction, as far as the credential may use them.
 fn reader_keys(
     call: &Call<'_>,
-    account: &str,
+    account: Option<&str>,
     transaction: &Parsed,
     names: &Names,
 ) -> Option<ReaderKeys> {
     let mut keys = None;
     for reader in readers_in(transaction).iter().filter_map(|key| names.get(key)) {
-        if may_unseal(call, Some(account), Some(reader)) {
+        if may_unseal(call, account, Some(reader)) {
             keys.get_or_insert_with(ReaderKeys::default)
                 .extend(call.service.accounts.reader_keys(reader));
         }
@@ -247,10 +248,12 @@ fn item(Found { position, row, .. }: &Found, transaction: &Parsed, names: &Names
         position.time_ms,
         position.part
     );
+    let name = names.get(&row.account);
     Object::default()
         .text("id", &id)
         .time("time", position.time_ms)
-        .text("account", &names[&row.account])
+        .optional_text("account", name.cloned())
+        .optional_text("account_address", name.is_none().then(|| address_of(&row.account)))
         .text("kind", &row.kind)
         .text("amount", &row.decimals.text(own))
         .optional_text("held", unless_zero(escrow_out))

@@ -5,13 +5,14 @@ use std::{collections::BTreeMap, thread};
 use cairn_client::{
     Decimals, ErrorCode, Page, PublicKey, Query, TransactionId,
     api::{accounts::BalanceEntry, bulk::BULK_READS_MAX},
-    directory::ListedName,
+    directory::{ListedName, Nameless},
 };
 use parking_lot::Mutex;
 
-use super::{Answer, Funds, Moment, fields_of, is_listed, limit, listed};
+use super::{Answer, Funds, Moment, fields_of, limit, listed};
 use crate::{
     call::Call,
+    directory::Scope,
     ledger::Ledger,
     rejection::Rejection,
     reply::{Object, Reply},
@@ -38,15 +39,18 @@ type Sums = Mutex<BTreeMap<TransactionId, Sum>>;
 
 pub(crate) fn sums(call: &Call<'_>) -> Answer {
     let limit = limit(call)?;
-    // An account may be opened and paid before `until`, while the request waits for that time.
+    // The list comes second, so that it has every account that was opened before `until`.
     let past = call.parameters.has("until").then(|| Moment::of(call, None)).transpose()?;
-    let list = listed(call, limit.unwrap_or(ACCOUNTS_MAX))?;
+    let prefix = call.parameters.text("prefix").unwrap_or_default();
+    let scopes = call.scopes(&prefix[..prefix.rfind(':').map_or(0, |at| at + 1)]);
+    let is_in_scope = |account: &Nameless| Scope::any_has(&scopes, account);
+    let list = listed(call, limit.unwrap_or(ACCOUNTS_MAX), Some(&is_in_scope))?;
     // A caller that does not expect pages would take the first for the whole.
     if limit.is_none() && list.next.is_some() {
         let why = "is needed, because there are too many accounts for one sum: add up the pages";
         return Err(Rejection::at("limit", ErrorCode::ParamInvalid, why));
     }
-    let erased = call.service.directory.check_whole(call, |name| is_listed(call, name))?;
+    let erased = call.service.directory.check_whole(call, &scopes)?;
     // Each shard has its own heights.
     let has_height = call.client.shard_name().is_none() && past.is_none();
     let height = has_height.then_some(list.height);
@@ -58,18 +62,45 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
     if call.parameters.has("asset") {
         query = query.asset(&call.asset(&call.parameters)?.0);
     }
-    let sums = add_up(call.ledger, &list.names, &query, &moment)?;
+    let [accounts, doubtful] = by_prefix(call, prefix, list.names)?;
+    let doubtful = add_up(call.ledger, &doubtful, &query, &moment)?.into_inner();
+    if doubtful.values().any(|sum| sum.funds != Funds::default()) {
+        let why = "must end with `:`, because an account with an erased name has shares that the sum may have to count";
+        return Err(Rejection::at("prefix", ErrorCode::ParamInvalid, why));
+    }
+    let sums = add_up(call.ledger, &accounts, &query, &moment)?;
     let item = |(asset, sum): (TransactionId, Sum)| {
         Object::default().text("asset_id", &asset).and(fields_of(sum.funds, sum.scale))
     };
     Ok(Reply::of(
         Object::default()
             .list("items", sums.into_inner().into_iter().map(item).collect())
-            .json("accounts", &list.names.len())
+            .json("accounts", &accounts.len())
             .optional_json("erased_names", erased)
             .optional_json("height", height.map(|height| height.to_string()))
             .optional_text("next", list.next.map(|next| next.to_string())),
     ))
+}
+
+/// The listed accounts whose names have a prefix, and those whose erased names may have had it. A remnant has only the
+/// prefixes that end with `:`.
+fn by_prefix(
+    call: &Call<'_>,
+    prefix: &str,
+    listed: Vec<ListedName>,
+) -> Result<[Vec<ListedName>; 2], Rejection> {
+    if prefix.is_empty() || prefix.ends_with(':') {
+        return Ok([listed, Vec::new()]);
+    }
+    let sure = [call.scopes(prefix), call.scopes(&format!("{prefix}:"))].concat();
+    let (mut accounts, mut doubtful): (Vec<_>, Vec<_>) = listed
+        .into_iter()
+        .partition(|it| it.remnant.as_ref().is_none_or(|account| Scope::any_has(&sure, account)));
+    let keys = Vec::from_iter(doubtful.iter().map(|it| it.key));
+    let names = call.service.directory.names(call, &keys)?;
+    let named = doubtful.extract_if(.., |it| names.contains_key(&it.key));
+    accounts.extend(named.filter(|it| names[&it.key].starts_with(prefix)));
+    Ok([accounts, doubtful])
 }
 
 fn add_up(

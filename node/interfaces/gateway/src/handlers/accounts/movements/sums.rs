@@ -1,11 +1,8 @@
 //! Adds up the movements of a period, by counterparty and asset.
 
-use std::collections::BTreeMap;
+use cairn_client::ErrorCode;
 
-use cairn_client::{ErrorCode, ledger::ids::Hash};
-use sha2::{Digest, Sha256};
-
-use super::{Answer, PAGE_SIZE, check_whole, limit, parties, select};
+use super::{Answer, PAGE_SIZE, limit, parties, select};
 use crate::{
     call::Call,
     feed::Row,
@@ -24,51 +21,35 @@ struct Sum {
     incoming: i128,
 }
 
-/// Each page reads all selected rows, and keeps only its own sums. They are sorted by [`group`].
+/// The sums come in the order of their first movements.
 pub(crate) fn sums(call: &Call<'_>) -> Answer {
     let limit = limit(call)?.unwrap_or(PAGE_SIZE);
-    let after = call.parameters.text("cursor").map(str::parse::<Hash>).transpose();
-    let after = after.map_err(|_| {
-        Rejection::at("cursor", ErrorCode::CursorInvalid, "is no `next` of these sums")
-    })?;
-    // It waits until the period is final.
+    // It fails unless the period is final.
     Moment::of(call, None)?;
-    let (view, selection) = select(call)?;
-    let mut sums = BTreeMap::new();
-    let mut has_more = false;
-    let has_ended = view.walk(&selection, &mut view.start(), &mut |found| {
-        let (group, net) = (group(&found.row), found.row.net);
+    let (present, selection) = select(call)?;
+    let (view, mut cursor) =
+        present.for_groups(&selection, call.parameters.text("cursor"), call.ledger.all())?;
+    let erased = call.service.directory.check_whole(call, &selection.scopes)?;
+    let mut sums = Vec::<Sum>::new();
+    let has_ended = view.walk_groups(&selection, &mut cursor, limit, &mut |place, row| {
+        if call.end.has_come() {
+            let why = "there are too many movements: add up shorter periods";
+            return Err(Rejection::new(ErrorCode::RequestTimeout, why));
+        }
+        let (Some(place), net) = (place, row.net) else { return Ok(()) };
+        if place == sums.len() {
+            sums.push(Sum { first: row, movements: 0, received: 0, paid: 0, held: 0, incoming: 0 });
+        }
         // A hold is its payer's until it is captured, so both sides count the same payments.
-        let own = net.own + net.escrow_out;
-        if Some(group) > after {
-            let sum = sums.entry(group).or_insert(Sum {
-                first: found.row,
-                movements: 0,
-                received: 0,
-                paid: 0,
-                held: 0,
-                incoming: 0,
-            });
-            sum.movements += 1;
-            sum.received += own.max(0);
-            sum.paid -= own.min(0);
-            sum.held += net.escrow_out;
-            sum.incoming += net.escrow_in;
-        }
-        if sums.len() > limit {
-            sums.pop_last();
-            has_more = true;
-        }
-        !call.end.has_come()
+        let (sum, own) = (&mut sums[place], net.own + net.escrow_out);
+        sum.movements += 1;
+        sum.received += own.max(0);
+        sum.paid -= own.min(0);
+        sum.held += net.escrow_out;
+        sum.incoming += net.escrow_in;
+        Ok(())
     })?;
-    if !has_ended {
-        return Err(Rejection::new(
-            ErrorCode::RequestTimeout,
-            "there are too many movements: add up shorter periods",
-        ));
-    }
-    let keys =
-        Vec::from_iter(sums.values().flat_map(|sum| sum.first.counterparties.iter().copied()));
+    let keys = Vec::from_iter(sums.iter().flat_map(|sum| sum.first.counterparties.iter().copied()));
     let names = call.service.directory.names(call, &keys)?;
     let item = |Sum { first, movements, received, paid, held, incoming }: &Sum| {
         let unless_zero = |shares: i128| (shares != 0).then(|| first.decimals.text(shares));
@@ -82,19 +63,7 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
             .optional_text("incoming", unless_zero(*incoming))
             .json("movements", movements)
     };
-    let next = sums.keys().next_back().filter(|_| has_more).map(Hash::to_string);
-    let page = Object::default().list("items", sums.values().map(item).collect());
-    let erased = check_whole(call, &selection)?;
+    let next = (!has_ended).then(|| cursor.to_string());
+    let page = Object::default().list("items", sums.iter().map(item).collect());
     Ok(Reply::of(page.optional_text("next", next).optional_json("erased_names", erased)))
-}
-
-fn group(row: &Row) -> Hash {
-    let hash = Sha256::new().chain_update(row.asset.0);
-    Hash(
-        row.counterparties
-            .iter()
-            .fold(hash, |hash, key| hash.chain_update(key.0))
-            .finalize()
-            .into(),
-    )
 }
