@@ -70,7 +70,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
         if is_past {
             reader.now_ms = reader.query().time_of(height)?;
         }
-        let notice = past::notice(reader, wanted)?;
+        let notice = past::notice(reader, wanted, "?")?;
         if asset.kind != AssetKind::Asset {
             let page = transaction::committed(reader, made)?;
             return Ok(Page { content: html! { (notice) (page.content) }, ..page });

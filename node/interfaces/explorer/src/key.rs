@@ -21,7 +21,7 @@ use maud::{Markup, html};
 use crate::{
     Page, acts, attestations, effect, holdings, layout, links, movements,
     paging::Trail,
-    passport,
+    passport, past,
     reader::{self, Reader},
     respond,
 };
@@ -45,11 +45,13 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
         QueryParameters::parse_and_wait(api, uri, &["all", "after", "from", "escrows", "as_of"])
             .await?;
     let owner = parse_key_in_path(key)?;
-    let height = assets::resolve_height(api, parameters.height("as_of")?).await?;
+    let wanted = parameters.height("as_of")?;
+    let height = assets::resolve_height(api, wanted).await?;
     if let Some(all) = parameters.boolean("all")? {
         let trail = Trail::of(&parameters, "after");
         return reader::page(api, height, move |reader| {
-            Ok(framed(reader, owner, &html! {}, &outputs(reader, owner, all, &trail)?))
+            let notice = past::notice(reader, wanted, &format!("?all={all}"))?;
+            Ok(framed(reader, owner, &notice, &outputs(reader, owner, all, &trail)?))
         })
         .await;
     }
@@ -76,7 +78,7 @@ async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError>
         let held = indexed.iter().flat_map(|(it, ..)| &it.items).map(|it| it.asset_id);
         let (classes, has_all_classes) = acts::freezing_classes(reader, owner, held)?;
         let acts = acts::newest(reader, classes.iter().map(|it| Series::Freezes(it, Subject::Key(owner))))?;
-        let alerts = passport::of_key(reader, owner, &classes)?;
+        let alerts = html! { (past::notice(reader, wanted, "?")?) (passport::of_key(reader, owner, &classes)?) };
         let content = html! {
             @if !has_all_classes { p.notice { "There are too many statements about this key to find all its freezes. Those in the classes of the balances below are shown." } }
             (attestations::summary(reader, &prominent)?)

@@ -19,6 +19,7 @@ use crate::{
     forms::Form,
     lines,
     paging::Trail,
+    past,
     reader::{self, Reader},
     respond,
 };
@@ -111,6 +112,7 @@ async fn list(
         let address = filters::repeated(&parameters, &FILTERS) + &repeated.unwrap_or_default();
         let content = html! {
             h1 { (title) }
+            (past::notice(reader, wanted, &address)?)
             @if let Some(parent) = &parent { p { "Made from " (reader.asset(parent)?) "." } }
             @if period.until_ms().is_some() && height < reader.query().height() { p.notice { "This is the state at the end of the period." } }
             (form(Form::of(&parameters)))

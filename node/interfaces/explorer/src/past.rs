@@ -11,8 +11,12 @@ pub(super) fn is_asked(reader: &Reader, as_of: Option<Height>) -> bool {
     as_of.is_some_and(|it| it < reader.query().height())
 }
 
-/// The notice at the top of such a page. Empty for any other.
-pub(super) fn notice(reader: &Reader, as_of: Option<Height>) -> Result<Markup, ApiError> {
+/// The notice at the top of such a page. Empty for any other. `present` is the query of the same page without `as_of`.
+pub(super) fn notice(
+    reader: &Reader,
+    as_of: Option<Height>,
+    present: &str,
+) -> Result<Markup, ApiError> {
     Ok(html! {
         @if is_asked(reader, as_of) {
             p.past {
@@ -21,7 +25,7 @@ pub(super) fn notice(reader: &Reader, as_of: Option<Height>) -> Result<Markup, A
                     Err(ApiError::Pruned(_)) => {}
                     time_ms => { ", on " (layout::time(time_ms?)) }
                 }
-                ". " a href="?" { "Show the present" }
+                ". " a href=(present) { "Show the present" }
             }
         }
     })

@@ -9,7 +9,7 @@ use cairn_ledger::json::{self, Strictness, Value};
 use cairn_search::{Path, Row, Selection};
 use maud::{Markup, html};
 
-use crate::{conditions, data, layout, passport, reader::Reader, sealed::is_envelope};
+use crate::{conditions, data, layout, passport, past, reader::Reader, sealed::is_envelope};
 
 mod bounds;
 mod download;
@@ -85,11 +85,9 @@ impl Table {
         let address = self.address(self.sort.as_deref(), None);
         let next = page.next.as_ref().map(|token| hex::encode(&token.0));
         Ok(html! {
+            (past::notice(reader, self.as_of, &address)?)
             (self.form(&fields))
             (self.active_filters())
-            @if self.as_of.is_some() && reader.height < reader.query().height() {
-                p.notice { "These are the rows at " (layout::block(reader.height)) ". " a href=(address) { "Show the present ones" } }
-            }
             (reader.unseen(&selection, &page)?)
             @for doubt in &self.doubts { p.warning role="alert" { "These rows may be wrong: " bdi { (doubt) } } }
             p.pages.tools {
