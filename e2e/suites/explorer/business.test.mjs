@@ -139,7 +139,7 @@ test('an account has balances, a statement for a period, and a download', async 
   await page.waitForURL(/asset=/)
   const closing = '5 200 500 outgoing escrow'
   assert.deepEqual(await texts('.balances td'), ['EUR money', '0', closing])
-  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('link', { name: 'Download' }).click()])
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download' }).click()])
   const rows = readFileSync(await download.path(), 'utf8').trim().split('\r\n').map((row) => row.split(','))
   assert.deepEqual(rows.map((row) => `${row[2]} ${row[9]}`), [
     'kind own', 'opening 0', 'issued 10000', 'issued 15000', 'sent 6000', 'escrowed 5700', 'claimed 5700', 'escrowed 5200', 'closing 5200'

@@ -49,7 +49,7 @@ test('a search for a plate finds its present holder first, and a number finds a 
   update('Ben', golf, 2, { ...cars[0], plate: 'GF24 NEW' })
   update('Ben', bmw, 1, { ...cars[1], plate: 'KX19 ABC' })
   const page = await visit('search?q=kx19+abc')
-  assert.deepEqual(await page.locator('main h2, .lines .what').allInnerTexts(), ['KX19 ABC · WBA202 · =1+1 car', 'Outdated revisions', 'Updated'])
+  assert.deepEqual(await page.locator('main h2, .lines .what').allInnerTexts(), ['With exactly this value', 'KX19 ABC · WBA202 · =1+1 car', 'Outdated revisions', 'Updated'])
   assert.deepEqual((await (await fetch(`${root}/api/v1/assets?search=KX19`)).json()).map((it) => it.id), [bmw])
   const points = create('Ann', { name: 'Points' }, '--amount', '100')
   // The index keeps the numbers of a rare field in another way than those of a frequent one.
@@ -77,7 +77,7 @@ test('a class is a table with filters, an order and a file', async () => {
   if (PICTURES) await page.screenshot({ path: join(PICTURES, 'explorer-table.png') })
   await page.getByRole('link', { name: 'Remove the filters' }).click()
   await page.getByText('3 records').waitFor()
-  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('link', { name: 'Download as CSV' }).click()])
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download as CSV' }).click()])
   const rows = readFileSync(await download.path(), 'utf8').trim().split('\r\n').map((row) => row.split(',').slice(4).join())
   assert.deepEqual(rows.slice(0, 2), ['_written_by,_first_issue,vin,plate,status,km,make,model', `${ben},1,WBA202,KX19 ABC,registered,9000,BMW,'=1+1`])
   await page.setViewportSize(PHONE)

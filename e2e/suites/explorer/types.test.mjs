@@ -1,6 +1,6 @@
 // Filters and forms know the type of a field. These stories have a validator of their own.
 import assert from 'node:assert/strict'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { DATA, DESK, PHONE, assertFitsAndIsAccessible, cairn, close, key, open, ownLedger } from './harness.mjs'
@@ -52,18 +52,16 @@ async function filter (page, field, comparison, value) {
 async function assertRows (page, rows, message) {
   assert.equal(await shownRows(page), rows, message)
   assert.equal(Number.parseInt(await page.locator('.tools b').innerText(), 10), rows.length, message)
-  const file = await fetch(await page.getByRole('link', { name: 'Download as CSV' }).evaluate((link) => link.href))
-  const lines = (await file.text()).trim().split('\r\n').slice(1)
+  const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download as CSV' }).click()])
+  const lines = readFileSync(await file.path(), 'utf8').trim().split('\r\n').slice(1)
   assert.equal(lines.map((line) => line.split(',')[6]).sort().join(''), rows, message)
 }
 
 for (const [name, source] of [['bill', 'its schema'], ['plain', 'its values']]) {
   test(`without scripts, a filter reads a value by the type that a field has from ${source}`, async () => {
     const page = await visit(`classes/${name}`, { javaScriptEnabled: false })
-    // Declared times go by UTC, where the time of B is on the day before.
-    const laterDay = name === 'bill' ? 'C' : 'BC'
     for (const [field, comparison, value, rows, reading] of [
-      ['fee', 'is more than', '20,5', 'BC', 'fee is more than the number 20.5.'],
+      ['fee', 'is more than', '20,5', 'BC', 'fee is more than the number 20.5'],
       ['fee', 'is', '1.250,0', 'C', 'the number 1250.0'],
       ['count', 'is at least', '9 007 199 254 740 993', 'B', 'the number 9007199254740993'],
       ['km', 'is more than', '10', 'BD', 'the number 10'],
@@ -72,11 +70,13 @@ for (const [name, source] of [['bill', 'its schema'], ['plain', 'its values']]) 
       ['paid', 'is', 'No', 'B', 'paid is false'],
       ['due', 'is more than', '01.01.2027', 'B', 'the day 2027-01-01'],
       ['due', 'is less than', '2027-01-01', 'A', 'the day 2027-01-01'],
-      ['at', 'is', '1.1.2027', laterDay, 'the whole day 2027-01-01'],
+      // In UTC, the time of B is on the day before.
+      ['at', 'is', '1.1.2027', 'C', 'the whole day 2027-01-01 in UTC'],
+      ['at', 'is', '2027-01-01[Europe/Athens]', 'AB', 'the whole day 2027-01-01 in Europe/Athens'],
       ['at', 'is at most', '2027-01-01', 'ABC', 'the whole day'],
-      ['at', 'is more than', '12/31/2026', laterDay, 'the whole day 2026-12-31'],
+      ['at', 'is more than', '12/31/2026', 'C', 'the whole day 2026-12-31'],
       ['at', 'is less than', '2027-01-01 00:00+01:00', 'B', 'the time 2027-01-01 00:00 in +01:00'],
-      ['sent', 'is more than', '2027-01-01', 'C', '“24.12.2026” are left out'],
+      ['sent', 'is more than', '2027-01-01', 'C', 'the day 2027-01-01'],
       ['opens', 'is more than', '9:30', 'B', 'the time 09:30'],
       ['code', 'is empty', '', 'CD', 'code is empty'],
       ['due', 'is not empty', '', 'ABC', 'due is not empty']
@@ -85,7 +85,8 @@ for (const [name, source] of [['bill', 'its schema'], ['plain', 'its values']]) 
       await filter(page, field, comparison, value)
       await assertRows(page, rows, `${field} ${comparison} ${value}`)
       assert.ok((await page.getByRole('status').innerText()).includes(reading), reading)
-      assert.equal(await page.getByRole('alert').count(), 0, reading)
+      // A warning says that the filter cannot judge 24.12.2026.
+      assert.equal(await page.getByRole('alert').count(), field === 'sent' ? 1 : 0, reading)
     }
     await close(page)
   })
