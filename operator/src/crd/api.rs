@@ -18,7 +18,7 @@ pub struct ApiSpec {
     /// The ids of the classes whose assets callers without a credential may read, with their holders, amounts and
     /// metadata. Callers also need networkPolicy.apiFrom. A change restarts the nodes, one at a time. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 64), inner(length(max = 64)))]
+    #[schemars(length(max = 64), inner(length(max = 128)))]
     #[x_kube(merge_strategy = ListMerge::Set, validation = rules::class_ids())]
     pub public_classes: Vec<String>,
     /// Host names that the API answers, besides those of its Services, pods, routes and certificate; "*" for all.

@@ -429,7 +429,7 @@ pub(super) fn answered_hosts() -> Rule {
 /// Anybody can declare a class under a free name, so a name must not open one.
 pub(super) fn class_ids() -> Rule {
     rule(
-        "self.all(c, c.matches('^[0-9a-f]{64}$'))",
+        "self.all(c, c.matches('^([a-z][a-z0-9_-]*:)?[0-9a-f]{64}$'))",
         "name a class by its id, not by its name: 64 of 0-9 and a-f, as `cairn class show NAME` prints it",
     )
 }

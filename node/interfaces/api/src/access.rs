@@ -487,17 +487,17 @@ impl Access {
         let own_classes = identity.classes().into_iter().flatten();
         let classes: ClassIds = own_classes.chain(&self.settings.public_classes).cloned().collect();
         let Some(pages) = pages.filter(|_| !classes.is_empty()) else { return Err(refusal) };
-        if is_open_to_classes(request, pages) {
-            return Ok(ReadGrant::Classes(classes));
-        }
-        Err(match identity {
-            ClientIdentity::Anonymous => ApiError::Unauthorized(
+        let is_anonymous = matches!(identity, ClientIdentity::Anonymous);
+        match (is_open_to_classes(request, pages), is_anonymous) {
+            (true, true) => Ok(ReadGrant::PublicClasses(classes)),
+            (true, false) => Ok(ReadGrant::Classes(classes)),
+            (false, true) => Err(ApiError::Unauthorized(
                 "only some classes are public: this needs an API key or a token, as Authorization: Bearer …",
-            ),
-            ClientIdentity::Key(_) | ClientIdentity::Token(_) => ApiError::Forbidden(
+            )),
+            (false, false) => Err(ApiError::Forbidden(
                 "your key or token may read only some classes, and this needs the right to read everything",
-            ),
-        })
+            )),
+        }
     }
 
     fn authorize(

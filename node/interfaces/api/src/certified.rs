@@ -26,6 +26,7 @@ use crate::{
     Api,
     error::ApiError,
     heights::wait_until_stored,
+    readable::Readable,
     v2::{
         documented_routes,
         parameters::{parse_height, percent_decode},
@@ -138,7 +139,7 @@ impl ReadResults {
         let mut router = self.0.clone();
         let pinned = PinnedHeights { latest, selected: Cell::new(latest) };
         let computing = PINNED_HEIGHTS.scope(pinned, async move {
-            let Ok(response) = router.call(request).await;
+            let Ok(response) = Readable::Everything.scope(router.call(request)).await;
             At { height: PINNED_HEIGHTS.with(|pinned| pinned.selected.get()), found: response }
         });
         let At { height, found: response } = computing.await;

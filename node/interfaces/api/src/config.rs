@@ -608,6 +608,25 @@ mod tests {
     }
 
     #[test]
+    fn classes_are_never_granted_beside_the_whole_ledger() {
+        const OIDC: &str = "[oidc]\nissuer = 'https://x.example'\naudience = ['cairn']\n";
+        let ids = format!("['{}']", "1".repeat(64));
+        let public = parse(&format!("public_classes = {ids}")).unwrap();
+        assert_eq!(public.access.anonymous, Rights::NONE);
+        assert_eq!(public.check_listener("listen", "0.0.0.0:1".parse().unwrap()), Ok(()));
+        assert!(parse(&format!("{OIDC}read = ['all']\nclasses.some = {ids}")).is_ok());
+        for (text, step) in [
+            ("public_classes = ['stone']".to_owned(), "cairn class show"),
+            (format!("public_classes = {ids}\nanonymous = ['read']"), "api.anonymous"),
+            (format!("{OIDC}classes.some = {ids}"), "api.oidc.read"),
+            (format!("{OIDC}read = ['some']\nclasses.some = {ids}"), "api.oidc.read"),
+        ] {
+            let error = parse(&text).unwrap_err();
+            assert!(error.contains(step), "{text}: {error}");
+        }
+    }
+
+    #[test]
     fn variables_add_to_the_section() {
         let written: ApiSection = cairn_base::toml_text::parse_toml("hosts = ['a']").unwrap();
         let variable = |name: &str| match name {

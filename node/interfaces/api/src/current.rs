@@ -6,7 +6,10 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use axum::{extract::Request, http::Uri};
+use axum::{
+    extract::Request,
+    http::{Uri, request::Parts},
+};
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{
     erasure::{Erasable, Uncovered},
@@ -19,7 +22,7 @@ use cairn_query::{Decision, Query};
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use crate::{Api, QuorumHeight, admission::Behind, error::ApiError};
+use crate::{Api, QuorumHeight, access::ReadGrant, admission::Behind, error::ApiError};
 
 /// A read has every block that was decided so long before it.
 const AGE_MAX: Duration = Duration::from_secs(5);
@@ -196,14 +199,17 @@ impl State {
 pub(crate) async fn confirm_read(
     api: &Arc<Api>,
     route: &str,
-    uri: &Uri,
+    head: &Parts,
 ) -> Result<Height, ApiError> {
     if let Some(height) = api.confirmations.known_height() {
         return Ok(height);
     }
+    let uri = &head.uri;
     // A quorum signs a certified read, with its height and its time.
     let is_certified = pairs(uri).any(|pair| pair.eq_ignore_ascii_case("certified=true"));
-    if is_certified || is_about_stored_fact(api, route, uri.path()).await {
+    // The exception would tell a reader of classes which hidden transactions exist.
+    let is_by_class = head.extensions.get::<ReadGrant>().is_some_and(ReadGrant::is_by_class);
+    if is_certified || (!is_by_class && is_about_stored_fact(api, route, uri.path()).await) {
         return Ok(Height(0));
     }
     let confirmed = api.confirmations.confirmed_height().await;

@@ -25,7 +25,6 @@ use crate::{
         log::{self, RequestLog},
         origins::answer_preflight,
     },
-    certified,
     current::{self, AcceptsOldData},
     error::ApiError,
     event_source, pruned, v1,
@@ -81,6 +80,10 @@ pub(crate) async fn handle_request(State(api): ApiState, request: Request, next:
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     }
     settings.origins.add_headers(origin.as_ref(), headers);
+    // A public node often stands behind a cache, which must not give one client's answer to another.
+    if !settings.public_classes.is_empty() {
+        headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    }
     headers.entry(HEIGHT).or_insert_with(|| HeaderValue::from(api.query.height().0));
     if let Some(recovery) = last_recovery(&api) {
         headers.insert(RECOVERY, recovery);
@@ -145,11 +148,9 @@ async fn check_and_run_handler(
     let request = Request::from_parts(head, body);
 
     let request_timeout = access.settings().request_timeout;
-    let handling = async move {
-        let readable = api.readable(grant).await?;
-        readable.scope(certified::intercept(api, request, next)).await
-    };
-    match timeout(request_timeout, current::LEAST_HEIGHT.scope(least_height, handling)).await {
+    let handling =
+        current::LEAST_HEIGHT.scope(least_height, api.handle_within(grant, request, next));
+    match timeout(request_timeout, handling).await {
         Ok(result) => result,
         Err(_) => Err(ApiError::RequestTimeout(request_timeout.as_secs())),
     }
@@ -180,7 +181,7 @@ async fn check_ledger_is_current(
     } else if api.quorum_height.is_observer() {
         Ok(api.query.height())
     } else {
-        current::confirm_read(api, route, &head.uri).await
+        current::confirm_read(api, route, head).await
     }
 }
 

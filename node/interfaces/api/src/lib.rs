@@ -245,7 +245,7 @@ pub struct Api {
     streams: Arc<Streams>,
     awaited: v1::AwaitedTransactions,
     certify_limit: v2::certify::CertifyLimit,
-    granted_versions: readable::GrantedVersions,
+    class_readers: readable::ClassReaders,
     // The crate `cairn-server` sets the next three services after it has opened the API.
     certifier: OnceLock<Arc<dyn certified::Certify>>,
     erasures: OnceLock<v2::erasures::ErasureServices>,
@@ -313,7 +313,7 @@ impl Api {
             streams,
             awaited: v1::AwaitedTransactions::default(),
             certify_limit: v2::certify::CertifyLimit::default(),
-            granted_versions: readable::GrantedVersions::default(),
+            class_readers: readable::ClassReaders::new(),
             certifier: OnceLock::new(),
             erasures: OnceLock::new(),
             linker: OnceLock::new(),
@@ -395,12 +395,14 @@ impl Api {
     }
 
     /// Runs a read with any result on a thread that may block.
-    async fn read_blocking<T: Send + 'static>(
+    pub async fn read_blocking<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Query) -> Result<T, ApiError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let query = Arc::clone(&self.query);
+        let turn = readable::public_turn();
         match tokio::task::spawn_blocking(move || {
+            let _turn = turn;
             let _scope = cairn_query::ReadScope::enter();
             read(&query)
         })

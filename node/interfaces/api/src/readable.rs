@@ -9,6 +9,7 @@ use std::{
     sync::Arc,
 };
 
+use axum::{extract::Request, middleware::Next, response::Response};
 use cairn_api_types::AssetKind;
 use cairn_ledger::{
     block::Place,
@@ -17,11 +18,14 @@ use cairn_ledger::{
     terms::Subject,
 };
 use cairn_query::{Query, StoreError, carried::class_versions};
+use cairn_search::{Label, Selection};
 use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::{
     Api,
     access::{ClassId, ClassIds, ReadGrant},
+    certified,
     error::ApiError,
     reads::{catalog::parsed_at, stored::StoredTransaction},
 };
@@ -33,8 +37,13 @@ const LOG_TARGET: &str = "cairn_node::api::readable";
 /// The most versions of one class that a delivery can bring.
 const DELIVERED_VERSIONS_MAX: usize = 128;
 
+/// Maximum number of requests for public classes that are in progress. Each has bounded work, so together they leave
+/// threads and requests to the clients with a key.
+pub(crate) const PUBLIC_REQUESTS_MAX: usize = 64;
+
 tokio::task_local! {
     static CURRENT: Readable;
+    static PUBLIC_TURN: Option<Arc<OwnedSemaphorePermit>>;
 }
 
 /// What a client may read. Clones are cheap, and the default is nothing.
@@ -80,6 +89,11 @@ impl Readable {
     /// Whether the class with this name is readable, with its assets.
     pub fn shows_class(&self, name: &str) -> bool {
         self.classes().is_none_or(|names| names.contains(name))
+    }
+
+    /// Lets a selection find only the rows of readable assets and attestations.
+    pub fn restrict(&self, selection: &mut Selection) {
+        selection.labels.extend(self.classes().cloned().map(Label::AnyClass));
     }
 
     /// Whether the asset or the transaction with this id is readable. It may block.
@@ -128,15 +142,24 @@ struct Version {
     number: u32,
 }
 
-/// The versions that grants name; `None` for an id that names none, and has been reported.
-#[derive(Debug, Default)]
-pub(crate) struct GrantedVersions(Mutex<BTreeMap<ClassId, Option<Version>>>);
+/// What the requests of all readers of classes share.
+#[derive(Debug)]
+pub(crate) struct ClassReaders {
+    /// The versions that grants name; `None` for an id that names none, and has been reported.
+    versions: Mutex<BTreeMap<ClassId, Option<Version>>>,
+    pub(crate) public_turns: Arc<Semaphore>,
+}
 
-impl GrantedVersions {
+impl ClassReaders {
+    pub(crate) fn new() -> Self {
+        let public_turns = Arc::new(Semaphore::new(PUBLIC_REQUESTS_MAX));
+        Self { versions: Mutex::default(), public_turns }
+    }
+
     /// The name of a granted class; `None` if this ledger has no such class.
     fn name(&self, query: &Query, class: &ClassId) -> Result<Option<String>, StoreError> {
         let height = query.height();
-        let known = self.0.lock().get(class).cloned();
+        let known = self.versions.lock().get(class).cloned();
         // A recovery can drop a declaration, after which somebody else can take its name.
         if let Some(Some(Version { name, number })) = &known
             && query.entry(class_key(name, *number), height)? == Some(class.id)
@@ -149,7 +172,7 @@ impl GrantedVersions {
         {
             tracing::warn!(target: LOG_TARGET, %class, why, "a granted class opens nothing");
         }
-        self.0.lock().insert(class.clone(), found.clone().ok());
+        self.versions.lock().insert(class.clone(), found.clone().ok());
         Ok(found.ok().map(|version| version.name))
     }
 }
@@ -189,37 +212,69 @@ impl Api {
     /// Whether this node's settings open the class with this name to everybody. It may block.
     pub fn is_public_class(&self, name: &str) -> Result<bool, StoreError> {
         for class in &self.settings.access.settings().public_classes {
-            if self.granted_versions.name(&self.query, class)?.is_some_and(|it| it == name) {
+            if self.class_readers.name(&self.query, class)?.is_some_and(|it| it == name) {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// What a request may read by its grant.
-    pub(crate) async fn readable(self: &Arc<Self>, grant: ReadGrant) -> Result<Readable, ApiError> {
-        match grant {
-            ReadGrant::Everything => Ok(Readable::Everything),
-            ReadGrant::Classes(classes) => self.readable_classes(classes).await,
-            ReadGrant::Nothing => Ok(Readable::default()),
-        }
+    /// Runs the handler of an admitted request, for which [`Readable::current`] then returns what its grant allows.
+    pub(crate) async fn handle_within(
+        self: &Arc<Self>,
+        grant: ReadGrant,
+        request: Request,
+        next: Next,
+    ) -> Result<Response, ApiError> {
+        let (classes, turn) = match grant {
+            ReadGrant::Classes(classes) => (classes, None),
+            ReadGrant::PublicClasses(classes) => {
+                let turn = Arc::clone(&self.class_readers.public_turns).try_acquire_owned();
+                (classes, Some(Arc::new(turn.map_err(|_| ApiError::Overloaded)?)))
+            }
+            ReadGrant::Everything | ReadGrant::Nothing => {
+                let may_read = matches!(grant, ReadGrant::Everything);
+                let readable = if may_read { Readable::Everything } else { Readable::default() };
+                return readable.scope(certified::intercept(self, request, next)).await;
+            }
+        };
+        // The future is boxed, so that the other requests do not allocate and copy its state.
+        Box::pin(PUBLIC_TURN.scope(turn, self.handle_by_class(classes, request, next))).await
     }
 
-    async fn readable_classes(self: &Arc<Self>, classes: ClassIds) -> Result<Readable, ApiError> {
+    async fn handle_by_class(
+        self: &Arc<Self>,
+        classes: ClassIds,
+        request: Request,
+        next: Next,
+    ) -> Result<Response, ApiError> {
         let api = Arc::clone(self);
-        self.read_blocking(move |query| {
+        let reading = self.read_blocking(move |query| {
             let mut names = BTreeSet::new();
             for class in &classes {
-                names.extend(api.granted_versions.name(query, class)?);
+                names.extend(api.class_readers.name(query, class)?);
             }
-            if names.is_empty() {
-                return Err(ApiError::Unauthorized(
-                    "you may read only some classes, and this ledger has none with their ids: the log of the node \
-                     names them; anything else needs a key or a token that may read everything",
-                ));
-            }
-            Ok(Readable::Classes(Arc::new(names)))
-        })
-        .await
+            Ok(names)
+        });
+        let names = reading.await?;
+        if names.is_empty() {
+            let why = "you may read only some classes, and this ledger has none with their ids: the node's log names them";
+            let is_public = public_turn().is_some();
+            return Err(if is_public {
+                ApiError::Unauthorized(why)
+            } else {
+                ApiError::Forbidden(why)
+            });
+        }
+        let readable = Readable::Classes(Arc::new(names));
+        let (head, body) = request.into_parts();
+        routes::check(self, &readable, &head).await?;
+        readable.scope(certified::intercept(self, Request::from_parts(head, body), next)).await
     }
+}
+
+/// The place of this task's request among those of the public. A thread that reads for the request holds it too, because
+/// it goes on after the client has left.
+pub(crate) fn public_turn() -> Option<Arc<OwnedSemaphorePermit>> {
+    PUBLIC_TURN.try_with(Clone::clone).ok().flatten()
 }

@@ -19,6 +19,7 @@ use cairn_store::{
 
 mod access;
 mod bad_input;
+mod class_readers;
 mod current;
 mod elections;
 mod followed;

@@ -30,7 +30,7 @@ pub(super) mod blocks;
 mod bulk;
 pub(crate) mod certify;
 mod classes;
-mod criteria;
+pub(super) mod criteria;
 mod cursor;
 mod digests;
 pub(crate) mod erasures;

@@ -138,6 +138,12 @@ impl Config {
         let base = file.and_then(Path::parent).unwrap_or(Path::new(""));
         let mut api =
             written.api.with_default_body_bytes(EVENTS_BYTES_MAX).checked(base).map_err(invalid)?;
+        let has_class_scopes =
+            api.access.oidc.as_ref().is_some_and(|oidc| !oidc.rules.classes.is_empty());
+        if has_class_scopes || !api.access.public_classes.is_empty() {
+            let why = "api.public_classes and api.oidc.classes: only a node grants reading by class: set them there";
+            return Err(invalid(why.to_owned()));
+        }
         let default = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT));
         let listen = overrides.listen.or(written.listen).unwrap_or(default);
         let grants = written.grants.into_iter().map(WrittenGrant::checked);

@@ -2,6 +2,8 @@
 //!
 //! Some labels come from the *origin* of the transaction's asset: the kind, class and issuers that its CREATE shows.
 
+use std::collections::BTreeSet;
+
 use cairn_api_types::{AssetKind, AssetOrigin};
 use cairn_base::text::bare;
 use cairn_ledger::{
@@ -19,6 +21,8 @@ pub enum Label {
     Kind(AssetKind),
     /// Its asset is of this class.
     Class(String),
+    /// Its asset is of one of these classes.
+    AnyClass(BTreeSet<String>),
     /// The key has signed the CREATE of its asset. A further issue also has this label for each of its own signers.
     Issuer(PublicKey),
     /// It creates its asset.
@@ -39,6 +43,13 @@ pub enum Label {
     Move(ChainId),
     /// Its id begins with these digits.
     Id(IdPrefix),
+}
+
+impl Label {
+    /// Whether all transactions of an asset have it if its CREATE has.
+    pub(super) fn is_inherited(&self) -> bool {
+        matches!(self, Self::Kind(_) | Self::Class(_) | Self::AnyClass(_) | Self::Issuer(_))
+    }
 }
 
 /// The first 8 to 64 digits of an id.
@@ -111,6 +122,9 @@ impl Transaction<'_> {
         let labels = self.labels(earlier);
         wanted.iter().all(|label| match label {
             Label::Id(prefix) => self.id().to_string().starts_with(&prefix.0),
+            Label::AnyClass(names) => {
+                labels.iter().any(|own| matches!(own, Label::Class(name) if names.contains(name)))
+            }
             label => labels.contains(label),
         })
     }
@@ -121,7 +135,7 @@ impl Transaction<'_> {
             // Without the CREATE, `has_labels` assumes an ordinary asset. That can be wrong only for a transaction that
             // retires: the output of an asset of another kind, such as a statement, can only be retired.
             Label::Kind(_) => self.terms().retire.is_some(),
-            label => matches!(label, Label::Class(_) | Label::Issuer(_)),
+            label => label.is_inherited(),
         })
     }
 

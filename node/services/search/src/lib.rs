@@ -311,7 +311,8 @@ impl Search {
         let Some(condition) = contradiction.refutation.as_deref().cloned() else {
             return Ok(false);
         };
-        let labels = selection.labels.iter().filter(|label| matches!(label, Label::Class(_)));
+        let is_class = |label: &&Label| matches!(label, Label::Class(_) | Label::AnyClass(_));
+        let labels = selection.labels.iter().filter(is_class);
         let whole_class = Selection {
             labels: labels.cloned().collect(),
             owner: selection.owner,

@@ -1,6 +1,7 @@
 //! Scores the candidates of a text search, and orders those that match.
 
 use cairn_ledger::{block::Place, ids::Height};
+use cairn_query::origin::first_transaction;
 use cairn_store::{StoreError, StoreReader};
 
 use crate::{Collection, records, text::TextQuery, transaction::Transaction};
@@ -33,10 +34,26 @@ impl<'s> Ranking<'s> {
     pub(super) fn add(&mut self, place: Place, bytes: &[u8]) -> Result<(), StoreError> {
         let Some(transaction) = Transaction::parse(bytes) else { return Ok(()) };
         let Some(score) = transaction.score(self.collection, self.query) else { return Ok(()) };
-        if !records::is_outdated(self.store, &transaction, self.collection, self.as_of)? {
+        if self.has_label(&transaction)?
+            && !records::is_outdated(self.store, &transaction, self.collection, self.as_of)?
+        {
             self.matches.push(ScoredPlace { score, place });
         }
         Ok(())
+    }
+
+    fn has_label(&self, transaction: &Transaction<'_>) -> Result<bool, StoreError> {
+        let wanted = self.query.label.as_slice();
+        let mut bytes = None;
+        if !transaction.creates_asset()
+            && transaction.needs_origin(wanted)
+            && let Some(asset) = transaction.asset()
+            && let Some(place) = first_transaction(self.store, &asset)?
+        {
+            bytes = self.store.transaction(place)?;
+        }
+        let creation = bytes.as_deref().and_then(Transaction::parse);
+        Ok(transaction.has_labels(wanted, creation.as_ref()))
     }
 
     pub(super) fn into_best_first(mut self) -> Vec<Place> {

@@ -123,10 +123,8 @@ impl Selection {
     /// Whether the row of a record is its last revision. Among [`Rows::Assets`] the row is the record's CREATE instead
     /// if a label, such as an id or a parent, describes a single transaction and not its asset.
     pub(crate) fn follows_records(&self) -> bool {
-        let describes_asset =
-            |label: &Label| matches!(label, Label::Kind(_) | Label::Class(_) | Label::Issuer(_));
         self.rows == Rows::Records
-            || (self.rows == Rows::Assets && self.labels.iter().all(describes_asset))
+            || (self.rows == Rows::Assets && self.labels.iter().all(Label::is_inherited))
     }
 
     /// Whether it filters or sorts by fields.

@@ -13,7 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_ledger::json::Value;
 
-use crate::words::{Language, fold, is_run, words};
+use crate::{
+    Label,
+    words::{Language, fold, is_run, words},
+};
 
 /// Maximum number of different wanted words in a search, and also of excluded words. Further words are ignored.
 const WORDS_MAX: usize = 256;
@@ -27,19 +30,26 @@ const WHOLE_STRING_FACTOR: f64 = 1.1;
 pub struct Words<'t> {
     pub(super) text: &'t str,
     finds_codes: bool,
+    classes: Option<&'t BTreeSet<String>>,
 }
 
 impl<'t> Words<'t> {
     /// A text in which a *code*, which is a word with a digit or a hyphen such as `P-1001-A`, names one thing. If it has a
     /// code, a document needs all its words, and each code in one piece.
     pub fn with_codes(text: &'t str) -> Self {
-        Self { text, finds_codes: true }
+        Self { text, finds_codes: true, classes: None }
+    }
+
+    /// Finds only the transactions of assets of these classes; all with `None`.
+    #[must_use]
+    pub fn among(self, classes: Option<&'t BTreeSet<String>>) -> Self {
+        Self { classes, ..self }
     }
 }
 
 impl<'t, T: AsRef<str> + ?Sized> From<&'t T> for Words<'t> {
     fn from(text: &'t T) -> Self {
-        Self { text: text.as_ref(), finds_codes: false }
+        Self { text: text.as_ref(), finds_codes: false, classes: None }
     }
 }
 
@@ -56,6 +66,8 @@ pub(super) struct TextQuery {
     pub(super) excluded_words: BTreeSet<String>,
     /// None of these phrases may occur.
     excluded_phrases: Vec<String>,
+    /// The transaction must have this label.
+    pub(super) label: Option<Label>,
 }
 
 /// A string of a document, and the language by which its words are split and stemmed.
@@ -82,11 +94,12 @@ enum TokenKind<'t> {
 impl TextQuery {
     /// Parses a search text. No text is invalid; some match nothing.
     pub(super) fn parse<'t>(text: impl Into<Words<'t>>) -> Self {
-        let Words { text, finds_codes } = text.into();
+        let Words { text, finds_codes, classes } = text.into();
         // Phones and word processors replace the quotes of a phrase.
         let text = &text.replace(['“', '”', '„', '«', '»'], "\"");
         let codes = if finds_codes { codes_in(text) } else { Vec::new() };
-        let mut query = Self { codes, ..Self::default() };
+        let mut query =
+            Self { codes, label: classes.cloned().map(Label::AnyClass), ..Self::default() };
         let mut phrase_start: Option<usize> = None;
         // A minus after a space applies until the next space: `-a-b` excludes both words, and `a-b` neither.
         let mut is_excluded = false;

@@ -26,8 +26,16 @@ pub(crate) enum ReadGrant {
     Everything,
     /// The request needs that right, and is admitted for these classes instead.
     Classes(ClassIds),
+    /// The same for a client without a key or token.
+    PublicClasses(ClassIds),
     /// The client lacks that right, and the request does not need it.
     Nothing,
+}
+
+impl ReadGrant {
+    pub(crate) fn is_by_class(&self) -> bool {
+        matches!(self, Self::Classes(_) | Self::PublicClasses(_))
+    }
 }
 
 impl FromStr for ClassId {

@@ -202,6 +202,35 @@ mod tests {
     }
 
     #[test]
+    fn no_mistake_gives_a_reader_of_classes_more() {
+        let GeneratedKey { key, line } = generate_key("shop");
+        let (one, two) = ("1".repeat(64), "2".repeat(64));
+        let with = |fields: &str| line.replace(" }", &format!(", {fields} }}"));
+        let table = format!("[shop]\nsha256 = '{}'\nrights = ['read']\n", hex::encode(hash(&key)));
+        let valid = parse(&with(&format!("classes = ['{one}']"))).unwrap();
+        let entry = &valid[&hash(&key)];
+        assert_eq!((entry.rights, entry.classes.len()), (Rights::NONE, 1));
+        for text in [
+            with(&format!("clases = ['{one}']")),
+            with(&format!("classes = '{one}'")),
+            with(&format!("classes = ['{one}0']")),
+            with("classes = ['stone']"),
+            format!("{line}, classes = ['{one}']"),
+            format!("{line}\nclasses = ['{one}']"),
+            format!("{}\nclases = ['{one}']", with("rights = ['read']")),
+            format!("{table}[nonsense\nclasses = ['{one}']"),
+        ] {
+            assert!(parse(&text).is_err(), "{text}");
+            for earlier in [&KeyEntries::new(), &valid] {
+                let entries = salvage::valid_entries(&text, earlier);
+                assert!(entries.values().all(|it| it.rights == Rights::NONE), "{text}");
+            }
+        }
+        let more = with(&format!("classes = ['{one}', '{two}']")) + "\nnonsense";
+        assert_eq!(salvage::valid_entries(&more, &valid), valid);
+    }
+
+    #[test]
     fn errors_in_key_files_have_their_line() {
         let good = generate_key("x").line.replace("x = ", "");
         #[rustfmt::skip]

@@ -147,6 +147,14 @@ fn a_good_token_gives_the_rights_that_its_scopes_name() {
         let rules = TokenRules { scopes_claim: claim.to_owned(), ..rules() };
         assert_eq!(check_token(&token, &keys, &rules).unwrap().rights, rights, "{claim}");
     }
+    let stones = ClassIds::from(["1".repeat(64).parse().unwrap()]);
+    for (scope, expected) in [("ledger:write", stones.clone()), ("other", ClassIds::new())] {
+        let classes = [(scope.to_owned(), stones.clone())].into();
+        let rules =
+            TokenRules { scopes_claim: "realm_access.roles".to_owned(), classes, ..rules() };
+        let bearer = check_token(&token, &keys, &rules).unwrap();
+        assert_eq!((bearer.rights.read, bearer.classes), (false, expected), "{scope}");
+    }
     let without_scopes = TokenRules { read: vec![], write: vec![], ..rules() };
     assert_eq!(check_token(&token, &keys, &without_scopes).unwrap().rights, read);
 }

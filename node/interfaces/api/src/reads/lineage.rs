@@ -18,7 +18,7 @@ use super::{
     stored::StoredTransaction,
     unspent::{self, AssetOutputs, HOLDERS_DEFAULT, Unspent},
 };
-use crate::error::ApiError;
+use crate::{error::ApiError, readable::Readable};
 
 /// Maximum number of assets that are read for one page.
 const READ_MAX: usize = 100_000;
@@ -48,6 +48,7 @@ pub struct Member {
 pub struct Lineage<'q> {
     query: &'q Query,
     as_of: Height,
+    readable: Readable,
     root: Member,
     members: HashMap<TransactionId, Member>,
     /// Whether each asset that was examined is the root or descends from it.
@@ -84,7 +85,36 @@ impl<'q> Lineage<'q> {
         let Some(place) = creation_place(query, &root, as_of)? else { return Ok(None) };
         let root = Member::from(&*query.outline(place)?);
         let descends = HashMap::from([(root.id, true)]);
-        Ok(Some(Self { query, as_of, root, members: HashMap::new(), descends }))
+        let readable = Readable::Everything;
+        Ok(Some(Self { query, as_of, readable, root, members: HashMap::new(), descends }))
+    }
+
+    /// Lets the walk end at each asset that is not readable. No [`Member`] then has such a parent.
+    pub fn within(mut self, readable: Readable) -> Result<Self, StoreError> {
+        self.readable = readable;
+        self.root = self.without_hidden_parents(self.root.clone())?;
+        Ok(self)
+    }
+
+    fn without_hidden_parents(&self, mut member: Member) -> Result<Member, StoreError> {
+        for parent in std::mem::take(&mut member.parents) {
+            if self.readable.shows(self.query, &parent)? {
+                member.parents.push(parent);
+            }
+        }
+        Ok(member)
+    }
+
+    /// The member with which a page has ended. A client can make a cursor for any place.
+    fn member_at(&self, place: Place) -> Result<Member, ApiError> {
+        let creation = match self.query.outline(place) {
+            Err(_) if !self.readable.is_everything() => return Err(ApiError::Cursor),
+            creation => creation?,
+        };
+        if !self.readable.shows(self.query, &creation.id)? {
+            return Err(ApiError::Cursor);
+        }
+        Ok(self.without_hidden_parents(Member::from(&*creation))?)
     }
 
     /// Up to `most` ancestors before a place, the newest first. A part is always newer than its parents.
@@ -119,7 +149,7 @@ impl<'q> Lineage<'q> {
         most: usize,
     ) -> Result<Vec<Member>, ApiError> {
         let mut current = match after {
-            Some(place) => Member::from(&*self.query.outline(place)?),
+            Some(place) => self.member_at(place)?,
             None => self.root.clone(),
         };
         let mut found = Vec::new();
@@ -180,12 +210,13 @@ impl<'q> Lineage<'q> {
             }
             let token =
                 |transaction| PageToken::after_output(OutputPlace { transaction, index: 0 });
-            let selection = Selection {
+            let mut selection = Selection {
                 labels: vec![Label::Parent(parent)],
                 after: parts.after.map(token),
                 most: parts.most,
                 ..Selection::all(Rows::Assets, self.as_of)
             };
+            self.readable.restrict(&mut selection);
             let page = search.select(&selection)?.found;
             parts.after = page.rows.last().map(|row| row.place);
             parts.found.extend(page.rows.iter().map(|row| row.transaction));
@@ -241,7 +272,7 @@ impl<'q> Lineage<'q> {
         }
         let creation = self.query.first_outline(&id)?;
         let creation = creation.ok_or_else(|| ApiError::missing("asset", id, self.as_of))?;
-        let member = Member::from(&*creation);
+        let member = self.without_hidden_parents(Member::from(&*creation))?;
         self.members.insert(id, member.clone());
         Ok(member)
     }

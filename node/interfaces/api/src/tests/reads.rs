@@ -84,7 +84,7 @@ impl Story {
 }
 
 /// Compares a part of each response. `/*` in a pointer stands for each element of an array.
-async fn expect(world: &World, table: &[(&str, &str, Value)]) {
+pub(super) async fn expect(world: &World, table: &[(&str, &str, Value)]) {
     for (path, pointer, expected) in table {
         let reply = world.get(&format!("/api{path}")).await.json();
         let part = |of: &Value, pointer| of.pointer(pointer).cloned().unwrap_or_default();

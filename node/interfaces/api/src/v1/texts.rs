@@ -12,10 +12,10 @@ use axum::{
 };
 use cairn_ledger::{block::Place, register::DOCUMENT};
 use cairn_query::{At, Query, ROWS_BYTES_MAX, ROWS_MAX, StoreError};
-use cairn_search::Collection;
+use cairn_search::{Collection, Words};
 
 use super::{parameters::V1Parameters, raw_json::field, respond};
-use crate::{Api, ApiState, error::ApiError, json_text, with_height};
+use crate::{Api, ApiState, error::ApiError, json_text, readable::Readable, with_height};
 
 /// How long a search waits until the index has all stored blocks, so that a client finds the asset
 /// that it just committed. BigchainDB updates its index in the commit.
@@ -54,8 +54,10 @@ async fn search_words(
     // An index that is a little behind after the wait will do. The response names the index's height.
     api.search.reaches(api.query.height(), INDEX_TIMEOUT).await;
     let search = Arc::clone(&api.search);
+    let readable = Readable::current();
     let searching = api.read(move |query| {
-        let At { height, found: matches } = search.text(collection, &words, rows_max)?;
+        let words = Words::from(&words).among(readable.classes());
+        let At { height, found: matches } = search.text(collection, words, rows_max)?;
         let mut documents = read_documents(query, collection, &matches.places)?;
         documents.is_complete &= matches.is_complete;
         Ok(At { height, found: documents })

@@ -1,6 +1,6 @@
 //! Routes for classes and their unique values.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use axum::{
     Json,
@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 
 use super::{
     criteria::{parse_class_name, unknown_class},
+    cursor::{Cursor, CursorScope},
     filters::{AsOf, Paging},
     lists::{List, RowItem},
     openapi::{CommonFailures, NotFound},
@@ -27,6 +28,7 @@ use crate::{
     body::require_json,
     certified::malformed_path,
     error::ApiError,
+    readable::Readable,
     reads::{asset_ids::later_transaction_error, assets::resolve_height, catalog::class_at},
     with_height,
 };
@@ -36,7 +38,8 @@ const VALUES_BYTES_MAX: usize = 1024 * 1024;
 
 /// List classes
 ///
-/// The current version of each class, in the order in which the classes were first declared.
+/// The current version of each class, in the order in which the classes were first declared. A reader of classes gets
+/// only those, by name.
 #[utoipa::path(
     get,
     path = "/api/v2/classes",
@@ -46,9 +49,38 @@ const VALUES_BYTES_MAX: usize = 1024 * 1024;
     responses((status = 200, description = "A page", body = Page<ClassVersion>), CommonFailures),
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
+    if let Readable::Classes(names) = Readable::current() {
+        return respond(list_granted(&api, names, &uri).await);
+    }
     let all_rows =
         Selection { labels: vec![Label::NewClass], ..Selection::all(Rows::Classes, Height(0)) };
     respond(List::new(all_rows, &[]).page(&api, &uri, read_listed_class).await)
+}
+
+async fn list_granted(
+    api: &Arc<Api>,
+    names: Arc<BTreeSet<String>>,
+    uri: &Uri,
+) -> Result<Response, ApiError> {
+    let parameters =
+        QueryParameters::parse_and_wait(api, uri, &["limit", "cursor", "as_of"]).await?;
+    let limit = parameters.limit()?;
+    let requested_height = parameters.height("as_of")?;
+    let scope = CursorScope::new(api.query.genesis().chain(), "granted classes", &parameters);
+    let cursor = Cursor::from_parameters(&parameters, &scope, requested_height)?;
+    let cursor_height = cursor.as_ref().map(|cursor| cursor.as_of);
+    let as_of = resolve_height(api, cursor_height.or(requested_height)).await?;
+    let first = cursor.map(|cursor| cursor.token).unwrap_or_default();
+    let reading = api.read_blocking(move |query| {
+        let mut remaining = names.iter().filter(|name| name.as_bytes() >= first.as_slice());
+        let mut items = Vec::new();
+        for name in remaining.by_ref().take(limit) {
+            items.extend(query.class(name, None, as_of)?);
+        }
+        let next = remaining.next().map(|name| Cursor { as_of, token: name.as_bytes().to_vec() });
+        Ok(Page::new(as_of, items, next.map(|cursor| cursor.encode(&scope))))
+    });
+    Ok(with_height(as_of, Json(reading.await?)))
 }
 
 fn read_listed_class(

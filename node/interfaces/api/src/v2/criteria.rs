@@ -9,7 +9,7 @@ use cairn_api_types::{AssetKind, address::parse_key};
 use cairn_base::text::bare;
 use cairn_ledger::{
     class::is_name,
-    ids::{Hash, Height},
+    ids::{Hash, Height, TransactionId},
     terms::Subject,
 };
 use cairn_query::Query;
@@ -18,6 +18,7 @@ use cairn_search::{Filter, FilterError, IdPrefix, Label, Path, Rows, Search, Sel
 use super::parameters::{QueryParameters, parse_moment};
 use crate::{
     error::ApiError,
+    readable::Readable,
     reads::{asset_ids::check_filter, catalog::apply_types},
 };
 
@@ -75,27 +76,34 @@ impl Criteria {
 
     /// The selection at a height, with its period turned into heights. Two mistakes are errors, so that they do not look
     /// like empty lists: a class that does not exist, and the id of a later transaction in place of its asset's.
+    /// It selects only what is `readable`.
     pub(super) fn resolve(
         self,
         query: &Query,
         search: &Search,
+        readable: &Readable,
         as_of: Height,
     ) -> Result<Selection, ApiError> {
         let Self { mut selection, period } = self;
+        readable.restrict(&mut selection);
+        let check_id = |name: &'static str, id: &TransactionId| -> Result<(), ApiError> {
+            // A hidden id passes like an unknown one.
+            if readable.shows(query, id)? { check_filter(query, name, *id, as_of) } else { Ok(()) }
+        };
         for label in &selection.labels {
             match label {
                 // A class that was declared after `as_of` is no mistake, so it is looked up at the last block.
                 Label::Class(name) if query.class(name, None, query.height())?.is_none() => {
                     return Err(unknown_class(name));
                 }
-                Label::About(Subject::Asset(id)) => check_filter(query, "about", *id, as_of)?,
-                Label::Parent(id) => check_filter(query, "parent", *id, as_of)?,
+                Label::About(Subject::Asset(id)) => check_id("about", id)?,
+                Label::Parent(id) => check_id("parent", id)?,
                 // The other labels name nothing that must exist.
                 _ => {}
             }
         }
         if let Some(asset) = selection.asset {
-            check_filter(query, "asset_id", asset, as_of)?;
+            check_id("asset_id", &asset)?;
         }
         apply_types(query, search, &mut selection, as_of)?;
         let heights = query.heights_between(period.since_ms, period.until_ms, as_of)?;
@@ -157,7 +165,7 @@ impl SortOrder {
 }
 
 /// Parses the name of a class in any case.
-pub(super) fn parse_class_name(text: &str) -> Option<String> {
+pub(crate) fn parse_class_name(text: &str) -> Option<String> {
     let name = bare(text).to_ascii_lowercase();
     is_name(&name).then_some(name)
 }
@@ -168,7 +176,7 @@ pub(super) fn parse_hash(text: &str) -> Option<Hash> {
 }
 
 /// The failure for a parameter `class` that names no class of this chain.
-pub(super) fn unknown_class(name: &str) -> ApiError {
+pub(crate) fn unknown_class(name: &str) -> ApiError {
     let wanted =
         format!("this chain has no class `{name:.100}`; /api/v2/classes lists its classes");
     ApiError::Value { name: "class", wanted }

@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use cairn_api_types::{
-    ElectionFields, Elections, Links, Status, ValidatorFields, Validators, Versions,
+    ElectionFields, Elections, Links, NodeStatus, Status, ValidatorFields, Validators, Versions,
     observers::Observers,
 };
 use cairn_ledger::{ids::Height, quorum::least_quorum};
@@ -17,7 +17,8 @@ use cairn_ledger::{ids::Height, quorum::least_quorum};
 use super::{openapi::CommonFailures, parameters::QueryParameters, respond};
 use crate::{
     Api, ApiState, admission::Behind, certified, current::AcceptsOldData, error::ApiError,
-    heights::wait_for_federation, reads::assets::resolve_height, v1::UPSTREAM_VERSION, with_height,
+    heights::wait_for_federation, readable::Readable, reads::assets::resolve_height,
+    v1::UPSTREAM_VERSION, with_height,
 };
 
 /// Validators
@@ -166,6 +167,10 @@ async fn get_status(
         }
     }
     let mut node = crate::admin::present_status(&api.status, &api.metrics);
+    let is_whole = Readable::current().is_everything();
+    if !is_whole {
+        node = only_health(node);
+    }
     // The error of a sink can name hosts, roles and files of its operator.
     for error in node.sinks.iter_mut().filter_map(|sink| sink.error.as_mut()) {
         "the cause is in the log, and in /status of the admin port".clone_into(error);
@@ -211,7 +216,7 @@ async fn get_status(
         clock_offset_ms: node.clock_offset_ms,
         search_height: api.search.read_height().unwrap_or(Height(0)),
         search_off: api.search.off().cloned(),
-        pending: api.mempool.pending_count(),
+        pending: if is_whole { api.mempool.pending_count() } else { 0 },
         observer: node.observer,
         pruning: node.pruning,
         clock_jump_seconds: node.clock_jump_seconds,
@@ -227,6 +232,27 @@ async fn get_status(
         },
     };
     Ok(with_height(tip.height, Json(status)))
+}
+
+/// The status for a reader of classes. The rest tells of other assets, or names machines and files.
+fn only_health(node: NodeStatus) -> NodeStatus {
+    NodeStatus {
+        validator: node.validator,
+        version: node.version,
+        recoveries: node.recoveries,
+        ready: node.ready,
+        voting: node.voting,
+        peers: node.peers,
+        best_peer: node.best_peer,
+        lag_known: node.lag_known,
+        quorum: node.quorum,
+        quorum_margin: node.quorum_margin,
+        voting_validators: node.voting_validators,
+        leads: node.leads,
+        round: node.round,
+        order: node.order,
+        ..NodeStatus::default()
+    }
 }
 
 /// Routes

@@ -22,6 +22,7 @@ use crate::{
     Api, ApiState, PathSegment,
     error::ApiError,
     json_text,
+    readable::Readable,
     reads::{
         PAGE_BYTES_MAX,
         asset_ids::missing_asset_error,
@@ -115,9 +116,11 @@ async fn get_page(
     let after = cursor.map(|cursor| decode_place(&cursor.token)).transpose()?;
     let mut states = StateReader::for_request(api);
     let shared = Arc::clone(api);
+    let readable = Readable::current();
     let reading = api.read_blocking(move |query| {
         let lineage = Lineage::of(query, id, as_of)?;
-        let mut lineage = lineage.ok_or_else(|| missing_asset_error(query, id, as_of))?;
+        let lineage = lineage.ok_or_else(|| missing_asset_error(query, id, as_of))?;
+        let mut lineage = lineage.within(readable)?;
         // One row more than requested shows whether there is another page.
         let members = match direction {
             Direction::Descendants => lineage.descendants(&shared.search, after, limit + 1)?,

@@ -13,7 +13,7 @@ use axum::{
 };
 use cairn_api_types::{Count, Explain, Page};
 use cairn_ledger::ids::Height;
-use cairn_query::{At, Query, ReadScope, StoreError};
+use cairn_query::{At, Query, StoreError};
 use cairn_search::{Explanation, PageToken, Row, Selection};
 use serde::Serialize;
 
@@ -31,6 +31,7 @@ use crate::{
         last_height_until, newest_searchable_height, wait_until_searchable, wait_until_stored,
     },
     json_text,
+    readable::Readable,
     reads::PAGE_BYTES_MAX,
     with_height,
 };
@@ -163,23 +164,20 @@ impl List {
             certified::select_height(height)?;
         }
 
-        let api = Arc::clone(api);
+        let shared = Arc::clone(api);
         let narrow = self.narrow;
-        let searching = tokio::task::spawn_blocking(move || {
-            let _scope = ReadScope::enter();
-            let mut selection = criteria.resolve(&api.query, &api.search, height)?;
-            narrow(&api.query, &mut selection)?;
+        let readable = Readable::current();
+        let searching = api.read_blocking(move |query| {
+            let mut selection = criteria.resolve(query, &shared.search, &readable, height)?;
+            narrow(query, &mut selection)?;
             // A path such as `asset.data.colour` for `asset.colour` is an error with advice, so that the mistake does
             // not look like an empty list.
-            if let Some(advice) = api.search.advise_on_paths(&selection)? {
+            if let Some(advice) = shared.search.advise_on_paths(&selection)? {
                 return Err(ApiError::Value { name: "query", wanted: advice });
             }
-            read(&api, selection)
+            read(&shared, selection)
         });
-        match searching.await {
-            Ok(result) => Ok(At { height, found: result? }),
-            Err(_) => Err(ApiError::Internal("a search was given up".to_owned())),
-        }
+        Ok(At { height, found: searching.await? })
     }
 }
 
@@ -233,8 +231,8 @@ async fn can_select_at(api: &Arc<Api>, height: Height) -> bool {
     if api.search.height().is_ok_and(|indexed| indexed >= height) {
         return true;
     }
-    let api = Arc::clone(api);
-    tokio::task::spawn_blocking(move || api.search.can_select_at(height)).await.unwrap_or(false)
+    let search = Arc::clone(&api.search);
+    api.read_blocking(move |_| Ok(search.can_select_at(height))).await.unwrap_or(false)
 }
 
 /// Reads the items of a page.

@@ -41,13 +41,25 @@ pub struct QueryParameters(Vec<(String, String)>);
 impl QueryParameters {
     /// Parses the query of a request. It may have the parameters `known` and `min_height`.
     pub fn parse(uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
+        Self::parse_among(uri, Some(known))
+    }
+
+    /// Parses a query with any parameters, for a check before the handler that knows them.
+    pub(crate) fn parse_all(uri: &Uri) -> Result<Self, ApiError> {
+        Self::parse_among(uri, None)
+    }
+
+    fn parse_among(uri: &Uri, known: Option<&[&str]>) -> Result<Self, ApiError> {
         let mut pairs: Vec<(String, String)> = Vec::new();
         let query = uri.query().unwrap_or_default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let name = percent_decode(name)?;
             let value = percent_decode(value)?;
-            if name != MIN_HEIGHT && !known.contains(&name.as_str()) {
+            if let Some(known) = known
+                && name != MIN_HEIGHT
+                && !known.contains(&name.as_str())
+            {
                 return Err(unknown_parameter(&name, known));
             }
             if pairs.iter().any(|(earlier_name, _)| *earlier_name == name) {
@@ -144,7 +156,7 @@ impl QueryParameters {
         }
     }
 
-    pub(super) fn min_height(&self) -> Result<Option<Height>, ApiError> {
+    pub(crate) fn min_height(&self) -> Result<Option<Height>, ApiError> {
         self.height(MIN_HEIGHT)
     }
 
@@ -159,7 +171,7 @@ impl QueryParameters {
         self.keyword("order", &[("asc", false), ("desc", true)])
     }
 
-    pub(super) fn transaction_id(
+    pub(crate) fn transaction_id(
         &self,
         name: &'static str,
     ) -> Result<Option<TransactionId>, ApiError> {

@@ -26,6 +26,7 @@ use crate::{
     Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
+    readable::Readable,
     reads::{assets::transaction_at, catalog::group_of, units::add_decimals_to_steps},
     with_height,
 };
@@ -69,7 +70,7 @@ async fn get_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, Api
 /// A transaction's group
 ///
 /// All members of the group of a committed transaction, in their order and in one page. A transaction
-/// without a group is the only row.
+/// without a group is the only row. A reader of classes gets only the members in those classes.
 #[utoipa::path(
     get,
     path = "/api/v2/transactions/{id}/group",
@@ -90,6 +91,7 @@ async fn get_group(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiE
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let id = parse_id_in_path(id)?;
     let height = api.latest_height();
+    let readable = Readable::current();
     let reading = api.read_blocking(move |query| {
         let Some(place) = query.committed_at(&id, height)? else {
             return Err(ApiError::missing("committed transaction", id, height));
@@ -98,7 +100,10 @@ async fn get_group(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiE
         let members = group_of(query, place)?;
         let _scope = query.rehearse(&members, |place| transaction_at(query, **place, height));
         for member_place in members {
-            steps.push(Step::from(transaction_at(query, member_place, height)?));
+            let member = transaction_at(query, member_place, height)?;
+            if readable.shows(query, &member.id)? {
+                steps.push(Step::from(member));
+            }
         }
         add_decimals_to_steps(query, &mut steps)?;
         Ok(steps)

@@ -127,14 +127,19 @@ fn retired_in_group(client: &Client, id: &TransactionId, asset: &Json) -> Result
         let sum = amounts.map(u128::from).sum::<u128>().to_string();
         (parent, Json::String(sum))
     };
-    Ok(Json::Object(asset["parents"].elements().iter().map(text).map(retired).collect()))
+    // A reader of classes gets no member of another class.
+    let is_known = |parent: &String| members.iter().any(|it| it.asset_id == parent.parse().ok());
+    let parents = asset["parents"].elements().iter().map(text).filter(is_known);
+    Ok(Json::Object(parents.map(retired).collect()))
 }
 
-/// Adds `parents_decimals` for the parents that have any.
+/// Adds `parents_decimals` for the parents in `parents_retired` that have any.
 fn add_decimals_of_parents(client: &Client, asset: &mut Json) -> Result<(), Failure> {
     let scales = Scales::on(client)?;
     let mut all = Vec::new();
-    for parent in asset["parents"].elements().iter().filter_map(|it| text(it).parse().ok()) {
+    let parents = asset["parents"].elements().iter().map(text);
+    let with_amount = parents.filter(|parent| !asset["parents_retired"][parent.as_str()].is_null());
+    for parent in with_amount.filter_map(|parent| parent.parse().ok()) {
         let decimals = Some(scales.of_asset(&parent)?).filter(|it| !it.is_zero());
         all.extend(decimals.map(|it| (parent.to_string(), json!(it).into())));
     }

@@ -13,7 +13,7 @@ use cairn_api_types::AssetKind;
 use tantivy::{
     Searcher, Term,
     columnar::Cardinality,
-    query::{AllQuery, BooleanQuery, EmptyQuery, Occur, Query, RangeQuery},
+    query::{AllQuery, BooleanQuery, ConstScoreQuery, EmptyQuery, Occur, Query, RangeQuery},
 };
 
 use super::{
@@ -177,6 +177,13 @@ impl QueryBuilder<'_> {
                     Bound::Included(Term::from_field_u64(self.fields.short_id, prefix.short_id()));
                 let query: Box<dyn Query> = Box::new(RangeQuery::new(id.clone(), id));
                 clauses.push((Occur::Must, query));
+            }
+            Label::AnyClass(names) => {
+                let terms = names.iter().filter_map(|name| label_term(&Label::Class(name.clone())));
+                let any = terms.map(|term| self.fields.term_query(term)).collect();
+                // Without a score, the size of a class has no part in the ranking of a text search.
+                let any = ConstScoreQuery::new(Box::new(BooleanQuery::union(any)), 0.0);
+                clauses.push((Occur::Must, Box::new(any)));
             }
             // Every other label has a term.
             label => {

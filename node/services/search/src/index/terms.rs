@@ -71,11 +71,11 @@ pub(super) fn hash_path(path: &Path) -> PathHash {
     path.parts().into_iter().fold(hash_root(path.root), |parent, key| hash_child(&parent, key))
 }
 
-/// The term of documents with a label. `None` for an id, which is found in a column, and for the kind of ordinary
-/// assets, which are found by excluding the other kinds.
+/// The term of documents with a label. `None` for an id, which is found in a column, for several classes, which have
+/// a term each, and for the kind of ordinary assets, which are found by excluding the other kinds.
 pub(super) fn label_term(label: &Label) -> Option<TermHash> {
     Some(match label {
-        Label::Kind(AssetKind::Asset) | Label::Id(_) => return None,
+        Label::Kind(AssetKind::Asset) | Label::AnyClass(_) | Label::Id(_) => return None,
         Label::Creation => CREATION,
         Label::Kind(kind) => hash(b'K', &[kind.to_string().as_bytes()]),
         Label::Class(name) => hash(b'C', &[name.as_bytes()]),

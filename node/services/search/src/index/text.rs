@@ -115,6 +115,9 @@ impl Index {
             clauses.push((Occur::MustNot, word_query(field, word, IndexRecordOption::Basic)));
         }
         let builder = self.query_builder(snapshot);
+        if let Some(label) = &text_query.label {
+            builder.add_label_clauses(label, &mut clauses);
+        }
         if collection == Collection::Assets && builder.count(terms::LATER_REVISION)? > 0 {
             // The data of a later revision is in its metadata. Without such revisions the query stays a plain union,
             // which is faster (see below).

@@ -74,10 +74,8 @@ impl RowReader<'_> {
         // One way reads all revocations for each page, and the other `statements / revocations` statements for each row.
         let break_even = statements.saturating_mul(selection.most as u64).isqrt();
         let most = break_even.min(statements / 2).min(EXAMINED_MAX as u64) as usize;
-        let is_inherited =
-            |label: &&Label| matches!(label, Label::Kind(_) | Label::Class(_) | Label::Issuer(_));
         let of_statements = Selection {
-            labels: selection.labels.iter().filter(is_inherited).cloned().collect(),
+            labels: selection.labels.iter().filter(|it| it.is_inherited()).cloned().collect(),
             ..Selection::all(Rows::Transactions, self.as_of)
         };
         let found = index.find_later_transactions(snapshot, &of_statements, most)?;
