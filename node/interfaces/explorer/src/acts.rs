@@ -213,6 +213,9 @@ pub(super) fn section(reader: &Reader, acts: &[TransactionId]) -> Result<Markup,
         Err(ApiError::Pruned(_)) => Ok(
             html! { li.act { p { (layout::transaction(id)) " is in a block that this node has pruned." } } },
         ),
+        Err(ApiError::NotFound) if !reader.shows(id)? => {
+            Ok(html! { li.act { p { (layout::transaction(id)) " is not shown." } } })
+        }
         found => {
             let statement = found?;
             Act::of(reader, &statement)?.map_or(Ok(html! {}), |it| it.item(reader, &statement))

@@ -9,7 +9,7 @@ use axum::{
 };
 use cairn_api::{
     Api, ApiState, PathSegment,
-    pages::{ApiError, QueryParameters},
+    pages::{ApiError, QueryParameters, Readable},
     reads::{assets::resolve_height, catalog},
 };
 use cairn_api_types::{ClassVersion, PolicyInForce};
@@ -22,7 +22,7 @@ use cairn_search::{Label, PageToken, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, csv_file, data, erased, filters, layout, lines, links, moves,
+    Page, csv_file, data, erased, filters, home, layout, lines, links, moves,
     reader::{self, Reader},
     register, respond, respond_failure, schema,
     table::{self, Table},
@@ -35,6 +35,9 @@ const ROWS: usize = 50;
 const NEAR: u32 = 10;
 
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
+    if !Readable::current().is_everything() {
+        return home::page(State(api)).await;
+    }
     respond(&api, classes(&api, &uri).await)
 }
 
@@ -68,7 +71,7 @@ pub(super) fn version(
     name: &str,
     number: Option<u32>,
 ) -> Result<(ClassVersion, Class), ApiError> {
-    let version = reader.query().class(name, number, reader.height)?.ok_or(ApiError::NotFound)?;
+    let version = reader.class(name, number)?.ok_or(ApiError::NotFound)?;
     let class = version.parse().map_err(|why| ApiError::Internal(why.to_string()))?;
     Ok((version, class))
 }
@@ -246,11 +249,13 @@ fn versions(reader: &Reader, shown: &ClassVersion) -> Result<Markup, ApiError> {
     Ok(html! {
         ul.lines {
             @for number in (first..=last).rev() {
-                @let declared = reader.created(&version(reader, &shown.name, Some(number))?.0.id)?;
+                @let id = version(reader, &shown.name, Some(number))?.0.id;
+                // The delivery that has brought it to a shard may have other classes too, so it is not read.
+                @let place = reader.query().committed_at(&id, reader.height)?.ok_or(ApiError::NotFound)?;
                 @let what = html! {
                     a href={ "?version=" (number) } { "Version " (number) } @if number == shown.current_version { ", current" }
                 };
-                (lines::line(&what, &html! { "Signed " (moves::declarer(reader, &declared.id)?) }, declared.created.time_ms, &declared.id))
+                (lines::line(&what, &html! { "Signed " (moves::declarer(reader, &id)?) }, reader.query().time_of(place.height)?, &id))
             }
         }
         @if first > 1 { p { a href={ "?version=" (first - 1) } { "Earlier versions" } } }

@@ -140,6 +140,7 @@ fn declarers(reader: &Reader, class: &str) -> Result<Vec<String>, ApiError> {
         return Ok(Vec::new());
     };
     match reader.created(&id) {
+        Err(ApiError::NotFound) if !reader.shows(&id)? => Ok(Vec::new()),
         Ok(it) if it.kind == AssetKind::Class => Ok(it.issuers.clone()),
         Ok(_) | Err(ApiError::Pruned(_)) => Ok(Vec::new()),
         Err(other) => Err(other),

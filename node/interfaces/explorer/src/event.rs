@@ -2,10 +2,7 @@
 
 use std::collections::HashSet;
 
-use cairn_api::{
-    pages::ApiError,
-    reads::{catalog, stored::StoredTransaction},
-};
+use cairn_api::{pages::ApiError, reads::stored::StoredTransaction};
 use cairn_api_types::Asset;
 use cairn_ledger::block::Place;
 use maud::{Markup, html};
@@ -21,7 +18,7 @@ pub(super) struct Event(pub(super) Vec<Effect>);
 impl Event {
     /// The event to which a committed transaction belongs.
     pub(super) fn at(reader: &Reader, place: Place) -> Result<Self, ApiError> {
-        Self::of(reader, &catalog::group_of(reader.query(), place)?)
+        Self::of(reader, &reader.group(place)?)
     }
 
     fn of(reader: &Reader, places: &[Place]) -> Result<Self, ApiError> {
@@ -34,6 +31,11 @@ impl Event {
             .iter()
             .find(|it| it.step.decided.index == place.index)
             .expect("a group has its members")
+    }
+
+    /// Whether its reader may read all of its members.
+    pub(super) fn is_whole(&self) -> bool {
+        self.0.iter().all(|it| it.step.terms.group.is_none_or(|group| group.size == self.0.len()))
     }
 
     /// The assets whose shares it moves, each once.
@@ -67,7 +69,10 @@ impl Event {
 
     /// Who gave what to whom, with at most `most` sentences for each member.
     pub(super) fn sentences(&self, reader: &Reader, most: usize) -> Result<Markup, ApiError> {
-        Ok(html! { @for effect in self.shown() { (effect.sentences(reader, most)?) } })
+        Ok(html! {
+            @for effect in self.shown() { (effect.sentences(reader, most)?) }
+            @if !self.is_whole() { p.effect.muted { "It was committed together with transactions that you may not read." } }
+        })
     }
 }
 
@@ -92,7 +97,7 @@ impl Events {
         if self.seen.contains(&(place.height.0, place.index)) {
             return Ok(Listed::Repeated);
         }
-        let members = catalog::group_of(reader.query(), place)?;
+        let members = reader.group(place)?;
         let mut inputs = self.inputs;
         for member in &members {
             self.seen.insert((member.height.0, member.index));

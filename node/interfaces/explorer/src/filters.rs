@@ -130,7 +130,7 @@ pub(super) fn mark(parameters: &QueryParameters) -> Result<Option<PageToken>, Ap
 
 /// Fails for a path that is spelled as in a refusal, so that it does not look like one without matches.
 pub(super) fn check_paths(reader: &Reader, selection: &Selection) -> Result<(), ApiError> {
-    let advice = reader.api.search.advise_on_paths(selection)?;
+    let advice = reader.advice_on_paths(selection)?;
     advice.map_or(Ok(()), |wanted| Err(ApiError::Value { name: "filter", wanted }))
 }
 

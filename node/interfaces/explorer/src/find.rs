@@ -29,7 +29,7 @@ use cairn_ledger::{
     transaction::Operation,
 };
 use cairn_query::{At, Decision, Query, StoreError};
-use cairn_search::{Collection, Filter, IdPrefix, Label, Rows, Selection, Words};
+use cairn_search::{Collection, Filter, IdPrefix, Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
@@ -39,6 +39,7 @@ use crate::{
     forms::{self, Mistake},
     layout::{self, count},
     lines, links,
+    openings::{self, Names},
     reader::{self, Reader},
     records, respond,
     typed::{self, Unreadable},
@@ -80,27 +81,32 @@ async fn find(api: &Arc<Api>, asked: String) -> Result<Found, ApiError> {
     if asked.is_empty() {
         return Ok(Found::Path(PATH.to_owned()));
     }
+    let readable = Readable::current();
+    let has_all_pages = readable.is_everything();
     if let Ok(id) = bare(&asked).to_lowercase().parse::<TransactionId>()
+        && openings::may_read(api, Names::Id, id.to_string()).await?
         && let Some(path) = path_of(api, id).await?
     {
         return Ok(Found::Path(path));
     }
     match parse_key(bare(&asked)) {
-        Ok(key) => return Ok(Found::Path(format!("{PATH}/keys/{key}"))),
+        Ok(key) if has_all_pages => return Ok(Found::Path(format!("{PATH}/keys/{key}"))),
         // A shorter text can be a word that begins like an address.
         Err(why @ AddressError::Mistyped) if asked.len() > 40 => {
             return Err(ApiError::Value { name: "search", wanted: why.to_string() });
         }
-        Err(_) => {}
+        Ok(_) | Err(_) => {}
     }
     let name = asked.clone();
     let named = api.read(move |query| {
-        Ok(At { height: query.height(), found: by_unique_value(query, &name)? })
+        Ok(At { height: query.height(), found: by_unique_value(query, &readable, &name)? })
     });
     if let [asset] = named.await?.found[..] {
         return Ok(Found::Path(format!("{PATH}/assets/{asset}")));
     }
-    if let Some(height) = api.search.off().and(block_named(&asked, api.query.height())) {
+    if let Some(height) = api.search.off().and(block_named(&asked, api.query.height()))
+        && has_all_pages
+    {
         return Ok(Found::Path(format!("{PATH}/blocks/{height}")));
     }
     newest_searchable_height(api).await?;
@@ -117,8 +123,8 @@ fn listed(reader: &mut Reader, asked: String, keys: Vec<PublicKey>) -> Result<Pa
     let height = reader.height;
     let Lines { accounts, exact, others, earlier } = lines_of(reader, &places, keys, &asked)?;
     let found = accounts.len() + exact.len() + others.len() + earlier.len();
-    let block = block_named(&asked, height);
-    let class = reader.query().class(&asked.to_lowercase(), None, height)?;
+    let block = block_named(&asked, height).filter(|_| reader.readable.is_everything());
+    let class = reader.class(&asked.to_lowercase(), None)?;
     let content = html! {
         h1 { "Search" }
         (on_other_shards(reader, &asked)?)
@@ -184,7 +190,7 @@ fn reading(asked: &str) -> Option<String> {
 fn on_other_shards(reader: &Reader, asked: &str) -> Result<Markup, ApiError> {
     let path = format!("/search?q={}", filters::escaped(asked));
     let name = asked.split('/').next().unwrap_or_default().to_lowercase();
-    match reader.query().class(&name, None, reader.height)?.and_then(|it| it.parse().ok()) {
+    match reader.class(&name, None)?.and_then(|it| it.parse().ok()) {
         Some(class) => links::shards_of(reader, &class, &path),
         None => links::other_shards(reader, &path),
     }
@@ -237,7 +243,8 @@ fn lines_of(
         let class = stored.register.revision.map(|it| it.class).or(stored.terms.class);
         let name = format!("{}/{asked}", class.map(|it| it.name).unwrap_or_default());
         if !holders_by_class.contains_key(&name) {
-            holders_by_class.insert(name.clone(), by_unique_value(reader.query(), &name)?);
+            holders_by_class
+                .insert(name.clone(), by_unique_value(reader.query(), &reader.readable, &name)?);
         }
         let list = if holders_by_class[&name].contains(&asset) {
             &mut holders
@@ -348,12 +355,16 @@ fn path_across(query: &Query, id: TransactionId) -> Result<Option<String>, Store
 }
 
 /// The assets that `CLASS/VALUE` names.
-fn by_unique_value(query: &Query, asked: &str) -> Result<Vec<TransactionId>, StoreError> {
+fn by_unique_value(
+    query: &Query,
+    readable: &Readable,
+    asked: &str,
+) -> Result<Vec<TransactionId>, StoreError> {
     let Some((name, value)) = asked.split_once('/') else { return Ok(Vec::new()) };
     let height = query.height();
     let mut found = Vec::new();
     let class = query.class(&name.to_lowercase(), None, height)?.and_then(|it| it.parse().ok());
-    let Some(class) = class else { return Ok(found) };
+    let Some(class) = class.filter(|it| readable.shows_class(&it.name)) else { return Ok(found) };
     for field in &class.unique {
         let assets = query.unique_assets(&class.name, field, &[value.to_owned()], height)?;
         found.extend(assets.into_iter().flatten());
@@ -414,8 +425,7 @@ impl Results {
                 Err(ApiError::TooMuch(_)) => self.is_complete = false,
                 added => added?,
             }
-            let found =
-                reader.api.search.text(collection, Words::with_codes(asked), RESULTS)?.found;
+            let found = reader.with_words(collection, asked, RESULTS)?;
             self.places.extend(found.places);
             self.is_complete &= found.is_complete;
         }

@@ -1,12 +1,15 @@
-//! The first page: the state of the federation, and what was decided last.
+//! The first page: the state of the federation, and what was decided last. A reader of classes gets those instead.
+
+use std::collections::BTreeSet;
 
 use axum::{extract::State, response::Response};
 use cairn_api::{ApiState, NodeStatus, pages::ApiError};
 use cairn_ledger::{block::Tip, ids::Height};
+use cairn_search::{Label, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, activity, blocks,
+    Page, activity, blocks, classes, data,
     layout::{self, count},
     lines,
     reader::{self, Reader},
@@ -22,6 +25,9 @@ pub(super) async fn page(State(api): ApiState) -> Response {
 }
 
 fn home(reader: &Reader, time_ms: u64) -> Result<Page, ApiError> {
+    if let Some(names) = reader.readable.classes() {
+        return of_classes(reader, names);
+    }
     let query = reader.query();
     let height = reader.height;
     let status = reader.api.status.borrow().clone();
@@ -54,6 +60,30 @@ fn home(reader: &Reader, time_ms: u64) -> Result<Page, ApiError> {
         }
     };
     Ok(Page::new("Ledger", height, content))
+}
+
+fn of_classes(reader: &Reader, names: &BTreeSet<String>) -> Result<Page, ApiError> {
+    let content = html! {
+        h1 { (reader.query().genesis().name()) }
+        p { "To check an asset, search for its serial number or its id, or look through the table of its class." }
+        h2 { "Classes" }
+        ul.lines { @for name in names { (class_line(reader, name)?) } }
+    };
+    Ok(Page::new("Ledger", reader.height, content))
+}
+
+fn class_line(reader: &Reader, name: &str) -> Result<Markup, ApiError> {
+    let (version, _) = classes::version(reader, name, None)?;
+    let description = data::member(&Some(version.definition), "description");
+    let labels = vec![Label::Class(name.to_owned())];
+    let rows = reader.count(Selection { labels, ..Selection::all(Rows::Assets, reader.height) });
+    Ok(html! {
+        li {
+            span.what { a href={ "/explorer/classes/" (name) } { (name) } }
+            @if let Some(text) = description { div.who { (data::words(&text)) } }
+            @if let Some(rows) = rows { span.when { (count(rows, "entry", "entries")) } }
+        }
+    })
 }
 
 fn summary(status: &NodeStatus, height: Height, time_ms: u64) -> Markup {

@@ -7,6 +7,7 @@
 //! | `home`, `lists`, `classes`, `asset`, `records`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `links`, `moves`, `find` | pages |
 //! | `verify`, `trial`, `editing`, `session` | people verify receipts, write, edit records, and sign in |
 //! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
+//! | `openings` | the pages and links that a reader of classes gets |
 //! | `effect`, `event`, `refund` | the senders, shares and recipients of a transaction and of a group; the payment of a refund |
 //! | `table`, `activity`, `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
 //! | `endorsement`, `past` | who vouches for an asset; the notice of an earlier state |
@@ -15,7 +16,7 @@
 //!
 //! Data that clients wrote into the ledger is always treated as text: in pages, links and file names.
 
-use std::sync::Arc;
+use std::{convert::Infallible, sync::Arc};
 
 use axum::{
     Router,
@@ -29,7 +30,7 @@ use cairn_api::{
     Api, ApiState, PathSegment,
     access::AccessSettings,
     add_route,
-    pages::{self, ApiError, Pages, QueryParameters},
+    pages::{self, ApiError, Pages, QueryParameters, Readable},
     with_height,
 };
 use cairn_ledger::ids::Height;
@@ -64,6 +65,7 @@ mod lists;
 mod movements;
 mod moves;
 mod names;
+mod openings;
 mod paging;
 mod passport;
 mod past;
@@ -132,12 +134,22 @@ impl Pages for Explorer {
         is_public(path)
     }
 
+    fn is_open_to_classes(&self, route: &str) -> bool {
+        openings::is_open(route)
+    }
+
     fn credential(&self, request: &Request) -> Option<String> {
         session::credential(request)
     }
 
     fn failure(&self, api: &Api, failure: &ApiError) -> Response {
-        respond_failure(api, failure)
+        // No handler has run, so the rights are not known. In an outage, operators need the link to the federation.
+        let is_refusal = matches!(
+            failure,
+            ApiError::Unauthorized(_) | ApiError::BadToken(_) | ApiError::Forbidden(_)
+        );
+        let readable = if is_refusal { Readable::default() } else { Readable::Everything };
+        failure_page(api, failure, &readable)
     }
 
     async fn finish(&self, path: &str, response: Response) -> Response {
@@ -204,11 +216,8 @@ fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
         ]);
     }
     let router = pages.into_iter().fold(router, |router, (path, page)| {
-        add_route(
-            router,
-            path,
-            page.route_layer(axum::middleware::map_request(filters::without_tracking)),
-        )
+        let without_tracking = axum::middleware::map_request(filters::without_tracking);
+        add_route(router, path, openings::guarded(path, page).route_layer(without_tracking))
     });
     router.route("/explorer/files/{name}", get(file)).route("/", get(root))
 }
@@ -253,7 +262,7 @@ fn skipped(parameters: &QueryParameters) -> Result<usize, ApiError> {
 fn respond(api: &Api, page: Result<Page, ApiError>) -> Response {
     match page {
         Ok(page) => {
-            let text = layout::frame(api, &page).into_string();
+            let text = text_for(&Readable::current(), layout::frame(api, &page));
             with_height(page.height, html(StatusCode::OK, text, HeaderValue::from_static(POLICY)))
         }
         Err(failure) => respond_failure(api, &failure),
@@ -262,13 +271,26 @@ fn respond(api: &Api, page: Result<Page, ApiError>) -> Response {
 
 /// A page about a failure, with the status and headers that API v2 gives it.
 fn respond_failure(api: &Api, failure: &ApiError) -> Response {
+    failure_page(api, failure, &Readable::current())
+}
+
+fn failure_page(api: &Api, failure: &ApiError, readable: &Readable) -> Response {
     let (mut head, _) = failure.to_v2_response().into_parts();
-    let text = layout::failure(api, failure).into_string();
+    let text = text_for(readable, layout::failure(api, failure));
     let page = html(head.status, text, HeaderValue::from_static(POLICY));
     let (page, body) = page.into_parts();
     head.headers.remove(header::CONTENT_LENGTH);
     head.headers.extend(page.headers);
     Response::from_parts(head, body)
+}
+
+/// A whole page, without links to the routes that are closed to its reader.
+fn text_for(readable: &Readable, page: Markup) -> String {
+    if readable.is_everything() {
+        return page.into_string();
+    }
+    let Ok(text) = openings::with_open_links(&page.0, |_, _| Ok::<_, Infallible>(true));
+    text
 }
 
 fn html(status: StatusCode, text: impl Into<Body>, policy: HeaderValue) -> Response {

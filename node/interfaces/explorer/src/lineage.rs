@@ -4,10 +4,7 @@ use std::collections::HashSet;
 
 use cairn_api::{
     pages::ApiError,
-    reads::{
-        assets,
-        lineage::{Lineage, Member},
-    },
+    reads::{assets, lineage::Member},
 };
 use cairn_api_types::Asset;
 use cairn_ledger::ids::TransactionId;
@@ -20,7 +17,7 @@ const NODES_MAX: usize = 40;
 
 /// Both trees; nothing for an asset that was never split or merged.
 pub(super) fn trees(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
-    let Some(mut lineage) = Lineage::of(reader.query(), asset.id, reader.indexed_or_all())? else {
+    let Some(mut lineage) = reader.lineage(asset.id)? else {
         return Ok(html! {});
     };
     let ancestors = match lineage.ancestors(None, NODES_MAX) {
@@ -42,15 +39,17 @@ pub(super) fn further(
     last: Option<TransactionId>,
 ) -> Result<Markup, ApiError> {
     let (query, height) = (reader.query(), reader.indexed_or_all());
-    let Some(mut lineage) = Lineage::of(query, asset.id, height)? else { return Ok(html! {}) };
+    let Some(mut lineage) = reader.lineage(asset.id)? else { return Ok(html! {}) };
     let mut after = None;
     if let Some(last) = last {
-        after = assets::creation_place(query, &last, height)?;
+        if reader.shows(&last)? {
+            after = assets::creation_place(query, &last, height)?;
+        }
         if after.is_none() || !lineage.descends_from_root(last)? {
             return Err(ApiError::Cursor);
         }
     }
-    let found = reader.with_search(|search| lineage.descendants(search, after, NODES_MAX + 1))?;
+    let found = reader.descendants(&mut lineage, after, NODES_MAX + 1)?;
     let Some(all) = found else {
         return Ok(
             html! { p.muted { "What was made from it is not known without the search index." } },
@@ -96,6 +95,7 @@ fn parents(
                             (reader.asset(id)?) (passport::tags(reader, id)?)
                             @if shown.insert(*id) && !member.parents.is_empty() { (parents(reader, &member.parents, ancestors, shown)?) }
                         }
+                        None if !reader.shows(id)? => (reader.asset(id)?),
                         None => a href={ "/explorer/assets/" (id) } { "Asset " (layout::short_id(id)) ", and what it was made from" },
                     }
                 }

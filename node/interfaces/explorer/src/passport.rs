@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use cairn_api::{
     pages::ApiError,
-    reads::{assets, lineage::Lineage, stored::StoredTransaction},
+    reads::{assets, stored::StoredTransaction},
 };
 use cairn_api_types::{
     Asset,
@@ -136,11 +136,10 @@ pub(super) fn verdict(
 /// Whether a frozen asset is the lot of a recall. Its own freeze does not say so: the freeze of a descendant names it,
 /// or all descendants were frozen before.
 pub(super) fn is_recalled_lot(reader: &Reader, lot: TransactionId) -> Result<bool, ApiError> {
-    let Some(mut lineage) = Lineage::of(reader.query(), lot, reader.indexed_or_all())? else {
+    let Some(mut lineage) = reader.lineage(lot)? else {
         return Ok(false);
     };
-    let parts = reader.with_search(|search| lineage.descendants(search, None, RECALLED_PARTS_MAX));
-    let parts = match parts {
+    let parts = match reader.descendants(&mut lineage, None, RECALLED_PARTS_MAX) {
         Err(ApiError::Pruned(_)) => Vec::new(),
         parts => parts?.unwrap_or_default(),
     };
@@ -193,7 +192,10 @@ pub(super) fn of_parents(reader: &Reader, state: &AssetState) -> Result<Markup, 
             (frozen(reader, &format!("Made from a {word} asset"), &text, &parent.frozen_by)?)
         }
         @if causes.len() > PARENTS_MAX {
-            p.warning { "It was made from " (state.frozen_parents.len()) " frozen assets in all." }
+            p.warning {
+                @if reader.readable.is_everything() { "It was made from " (state.frozen_parents.len()) " frozen assets in all." }
+                @else { "It was made from further frozen assets." }
+            }
         }
         @for parent in state.withdrawn_parents.iter().take(PARENTS_MAX) {
             (alert("Made from a withdrawn asset", &html! { p { "It was made from " (reader.asset(parent)?) ", which the authority of that class has withdrawn." } }))
@@ -317,6 +319,7 @@ fn frozen(
     freeze: &TransactionId,
 ) -> Result<Markup, ApiError> {
     let content = match reader.created(freeze) {
+        Err(ApiError::NotFound) if !reader.shows(freeze)? => html! { p { (text) } },
         Ok(it) => html! {
             p { (text) " " (acts::reason(&it.data, it.erased.is_some())) }
             (acts::source(reader, &it.issuers, it.created.time_ms, freeze))

@@ -1,4 +1,7 @@
 //! The reads of one page, and how it mentions keys and assets.
+//!
+//! For a reader of classes, the [`Reader`] leaves out everything else. Its searches do not find it, its reads fail as
+//! for something missing, and it mentions such an asset only by its id.
 
 use std::{
     cell::{Cell, RefCell},
@@ -9,16 +12,22 @@ use std::{
 
 use cairn_api::{
     Api,
-    pages::{ApiError, newest_searchable_height},
-    reads::{assets, owners::Owners, state::StateReader},
+    pages::{ApiError, Readable, newest_searchable_height},
+    reads::{
+        assets, catalog,
+        lineage::{Lineage, Member},
+        owners::Owners,
+        state::StateReader,
+    },
 };
 use cairn_api_types::{
-    Asset, Raw,
+    Asset, ClassVersion, Raw,
     erasures::Erased,
     registers::{AssetState, AssetStatus, Record, Standing},
 };
 use cairn_base::clock;
 use cairn_ledger::{
+    block::Place,
     class::{Decimals, RegisterRules},
     ids::{ChainId, Height, TransactionId},
     link::Link,
@@ -26,21 +35,24 @@ use cairn_ledger::{
     terms::Subject,
 };
 use cairn_query::Query;
-use cairn_search::{Search, Selection};
-use maud::{Markup, html};
+use cairn_search::{Collection, Matches, Selection, Words};
+use maud::{Markup, PreEscaped, html};
 
 use crate::{
     Page, data, erased,
     layout::{self, PARTIES_MAX},
     links,
     names::Names,
-    records, sealed,
+    openings, records, sealed,
 };
 
 /// Reads the ledger at one height. Its calls block.
 pub(super) struct Reader {
     pub(super) api: Arc<Api>,
     pub(super) height: Height,
+    pub(super) readable: Readable,
+    /// Whether each id that was checked is readable.
+    shown: RefCell<HashMap<TransactionId, bool>>,
     /// The time at which an expiry is judged, in Unix milliseconds.
     pub(super) now_ms: u64,
     /// Whether all joint owners are shown, because paper has no links.
@@ -67,7 +79,7 @@ pub(super) async fn page(
     let page = read(api, height, move |reader| {
         let page = make(reader)?;
         let content = html! { (page.content) @if reader.has_sealed.get() { (sealed::opener()) } };
-        Ok(Page { notice: reader.notice(), content, ..page })
+        Ok(Page { notice: reader.notice(), content: reader.finished(content)?, ..page })
     });
     page.await
 }
@@ -80,14 +92,15 @@ pub(super) async fn read<T: Send + 'static>(
 ) -> Result<T, ApiError> {
     let indexed =
         available(newest_searchable_height(api).await)?.map(|indexed| indexed.min(height));
-    let api = Arc::clone(api);
-    let made = tokio::task::spawn_blocking(move || {
-        let _scope = cairn_query::ReadScope::enter();
+    let (own_api, readable) = (Arc::clone(api), Readable::current());
+    let made = api.read_blocking(move |_| {
         let (is_paper, has_searched, has_sealed, names, assets, rules, links, states) =
             Default::default();
         make(&mut Reader {
-            api,
+            api: own_api,
             height,
+            readable,
+            shown: RefCell::default(),
             now_ms: clock::unix_ms(),
             is_paper,
             indexed,
@@ -100,7 +113,7 @@ pub(super) async fn read<T: Send + 'static>(
             states,
         })
     });
-    made.await.map_err(|_| ApiError::Internal("a read was given up".to_owned()))?
+    made.await
 }
 
 /// The answer of an index; `None` while the index is not complete.
@@ -123,6 +136,38 @@ impl Reader {
         &self.api.query
     }
 
+    /// Whether the asset or the transaction is readable. For a reader of classes, a missing one is not.
+    pub(super) fn shows(&self, id: &TransactionId) -> Result<bool, ApiError> {
+        if let Some(is_shown) = self.shown.borrow().get(id) {
+            return Ok(*is_shown);
+        }
+        let is_shown = self.readable.shows(self.query(), id)?;
+        self.shown.borrow_mut().insert(*id, is_shown);
+        Ok(is_shown)
+    }
+
+    /// Fails for what is not readable, as for something missing.
+    pub(super) fn check(&self, id: &TransactionId) -> Result<(), ApiError> {
+        if self.shows(id)? { Ok(()) } else { Err(ApiError::NotFound) }
+    }
+
+    /// A reader of classes gets no link to what it cannot read, and learns that the page is not all there is.
+    fn finished(&self, content: Markup) -> Result<Markup, ApiError> {
+        if self.readable.is_everything() {
+            return Ok(content);
+        }
+        let content = openings::with_open_links(&content.0, |names, part| {
+            names.is_readable(self.query(), &self.readable, part)
+        })?;
+        Ok(html! {
+            (PreEscaped(content))
+            p.muted.limited {
+                "You may read only " a href="/explorer" { "some classes" } " of this ledger. Other assets appear as ids, "
+                "and statements of other classes do not appear."
+            }
+        })
+    }
+
     /// Whether the protocol has classes and statements.
     pub(super) fn has_terms(&self) -> bool {
         self.query().history().tip().rules().has_terms()
@@ -138,13 +183,24 @@ impl Reader {
         self.query().history().tip().rules().has_living_registers()
     }
 
+    /// A version of a readable class, by default the current one.
+    pub(super) fn class(
+        &self,
+        name: &str,
+        number: Option<u32>,
+    ) -> Result<Option<ClassVersion>, ApiError> {
+        if !self.readable.shows_class(name) {
+            return Ok(None);
+        }
+        Ok(self.query().class(name, number, self.height)?)
+    }
+
     /// The rules of a register with which an asset was created, or which the owner of a record has accepted since.
     pub(super) fn rules(&self, asset: &TransactionId) -> Result<Rc<RegisterRules>, ApiError> {
         if let Some(rules) = self.rules.borrow().get(asset) {
             return Ok(Rc::clone(rules));
         }
-        let read = self
-            .has_registers()
+        let read = (self.has_registers() && self.shows(asset)?)
             .then(|| self.query().accepted_rules(*asset, self.height))
             .transpose()?;
         Ok(Rc::clone(
@@ -168,12 +224,14 @@ impl Reader {
 
     /// What has ended or stops an asset, and who wrote its data.
     pub(super) fn state(&self, asset: &Asset) -> Result<AssetState, ApiError> {
+        self.check(&asset.id)?;
         let judged = self.states.borrow_mut().judge(self.query(), asset, self.height)?;
         Ok(judged.state.unwrap_or_default())
     }
 
     /// The same for an attestation.
     pub(super) fn attestation_state(&self, id: TransactionId) -> Result<AssetState, ApiError> {
+        self.check(&id)?;
         let judged = self.states.borrow().judge_attestation(self.query(), id, self.height)?;
         Ok(judged.state.unwrap_or_default())
     }
@@ -187,13 +245,66 @@ impl Reader {
         self.indexed.unwrap_or(self.height)
     }
 
-    /// The result of several searches up to [`Self::indexed_or_all`]; `None` while the index is not available.
-    pub(super) fn with_search<T>(
+    /// The readable ancestors and descendants of an asset; `None` if there is no such asset.
+    pub(super) fn lineage(&self, root: TransactionId) -> Result<Option<Lineage<'_>>, ApiError> {
+        if !self.shows(&root)? {
+            return Ok(None);
+        }
+        let lineage = Lineage::of(self.query(), root, self.indexed_or_all())?;
+        Ok(lineage.map(|it| it.within(self.readable.clone())).transpose()?)
+    }
+
+    /// Up to `most` descendants after the one at a place; `None` while the index is not available.
+    pub(super) fn descendants(
         &self,
-        read: impl FnOnce(&Search) -> Result<T, ApiError>,
-    ) -> Result<Option<T>, ApiError> {
+        lineage: &mut Lineage<'_>,
+        after: Option<Place>,
+        most: usize,
+    ) -> Result<Option<Vec<Member>>, ApiError> {
         self.has_searched.set(true);
-        if self.indexed.is_none() { Ok(None) } else { available(read(&self.api.search)) }
+        if self.indexed.is_none() {
+            return Ok(None);
+        }
+        available(lineage.descendants(&self.api.search, after, most))
+    }
+
+    /// The places of the readable members of a transaction's group, or only its own.
+    pub(super) fn group(&self, place: Place) -> Result<Vec<Place>, ApiError> {
+        let query = self.query();
+        let members = catalog::group_of(query, place)?;
+        if self.readable.is_everything() {
+            return Ok(members);
+        }
+        self.check(&query.outline(place)?.id)?;
+        let mut shown = Vec::new();
+        for member in members {
+            shown.extend(self.shows(&query.outline(member)?.id)?.then_some(member));
+        }
+        Ok(shown)
+    }
+
+    fn restricted(&self, mut selection: Selection) -> Selection {
+        self.readable.restrict(&mut selection);
+        selection
+    }
+
+    /// The readable transactions that have these words or codes, the best first.
+    pub(super) fn with_words(
+        &self,
+        collection: Collection,
+        text: &str,
+        most: usize,
+    ) -> Result<Matches, ApiError> {
+        let words = Words::with_codes(text).among(self.readable.classes());
+        Ok(self.api.search.text(collection, words, most)?.found)
+    }
+
+    /// What to write in place of a path that is spelled as in a refusal.
+    pub(super) fn advice_on_paths(
+        &self,
+        selection: &Selection,
+    ) -> Result<Option<String>, ApiError> {
+        Ok(self.api.search.advise_on_paths(&self.restricted(selection.clone()))?)
     }
 
     /// A warning if the filter of a selection, whose page this is, could not judge some rows.
@@ -202,7 +313,8 @@ impl Reader {
         selection: &Selection,
         page: &cairn_search::Page,
     ) -> Result<Markup, ApiError> {
-        let selection = Selection { as_of: self.indexed_or_all(), ..selection.clone() };
+        let selection =
+            self.restricted(Selection { as_of: self.indexed_or_all(), ..selection.clone() });
         let warning = self.api.search.unseen(&selection, Some(page))?.warning();
         Ok(
             html! { @if let Some(text) = warning { p.warning role="alert" { "Note that " (text) "." } } },
@@ -211,7 +323,10 @@ impl Reader {
 
     /// The number of rows in all pages of [`Self::select`], unless it cannot be known cheaply.
     pub(super) fn count(&self, selection: Selection) -> Option<u64> {
-        self.api.search.count(&Selection { as_of: self.indexed?, ..selection }).ok()
+        self.api
+            .search
+            .count(&self.restricted(Selection { as_of: self.indexed?, ..selection }))
+            .ok()
     }
 
     /// Rows of the search index, as far as it has come; `None` while it is not available.
@@ -220,6 +335,7 @@ impl Reader {
         selection: Selection,
     ) -> Result<Option<cairn_search::Page>, ApiError> {
         self.has_searched.set(true);
+        let selection = self.restricted(selection);
         let stored = (!selection.needs_index()).then_some(self.height);
         let Some(as_of) = self.indexed.or(stored) else { return Ok(None) };
         let answer = self.api.search.select(&Selection { as_of, ..selection });
@@ -300,6 +416,7 @@ impl Reader {
         if let Some(asset) = self.assets.borrow().get(&(*id, 1)) {
             return Ok(Rc::clone(asset));
         }
+        self.check(id)?;
         let place = match self.query().committed_at(id, self.height)? {
             Some(place) => place,
             None => {
@@ -318,6 +435,7 @@ impl Reader {
         } else if let Some(asset) = self.assets.borrow().get(&(*id, number)) {
             return Ok(Rc::clone(asset));
         }
+        self.check(id)?;
         let asset = match records::revision(self, *id, number)? {
             Record { deleted: true, .. } => self.revised(id, number - 1)?,
             Record { data, erased, .. } => {
@@ -333,13 +451,14 @@ impl Reader {
         self.revised(id, records::count(self, *id, self.height)?)
     }
 
-    /// The present title of an asset as a link.
+    /// The present title of an asset as a link; only its id if it is not readable.
     pub(super) fn asset(&self, id: &TransactionId) -> Result<Markup, ApiError> {
-        self.mention(&*self.present(id)?)
+        if self.shows(id)? { self.mention(&*self.present(id)?) } else { Ok(unread(id)) }
     }
 
     /// The title of an asset as a link. Anybody can copy a title, so its class is always beside it.
     pub(super) fn mention(&self, asset: &Asset) -> Result<Markup, ApiError> {
+        self.check(&asset.id)?;
         Ok(html! {
             a.asset href={ "/explorer/assets/" (asset.id) } { bdi { (title(asset)) } } " "
             @match &asset.class {
@@ -384,6 +503,7 @@ impl Reader {
     pub(super) fn subject(&self, subject: &Subject) -> Result<Markup, ApiError> {
         match subject {
             Subject::Key(key) => Ok(self.key(key)),
+            Subject::Asset(id) if !self.shows(id)? => Ok(unread(id)),
             Subject::Asset(id)
                 if assets::creation_place(self.query(), id, self.height)?.is_some() =>
             {
@@ -392,6 +512,11 @@ impl Reader {
             Subject::Asset(id) => Ok(html! { "transaction " (layout::transaction(id)) }),
         }
     }
+}
+
+/// All that a reader of classes learns of another asset.
+fn unread(id: &TransactionId) -> Markup {
+    html! { span.id title=(id) { (layout::short_id(id)) } " " span.tag { "not shown" } }
 }
 
 /// The title from the data of an asset, or from its id. A voucher has that of its home.

@@ -69,9 +69,10 @@ fn is_retirement(reader: &Reader, place: Place) -> Result<bool, ApiError> {
         return Ok(false);
     }
     let event = Event::at(reader, place)?;
-    Ok(event.0.iter().all(|effect| {
-        effect.step.terms.parents.is_empty() && (effect.step.id != *id || effect.has_shares())
-    }))
+    Ok(event.is_whole()
+        && event.0.iter().all(|effect| {
+            effect.step.terms.parents.is_empty() && (effect.step.id != *id || effect.has_shares())
+        }))
 }
 
 fn sheet(id: &TransactionId, facts: &Markup, address: &str) -> Markup {

@@ -55,6 +55,7 @@ pub(super) fn revision(
 }
 
 fn place_of(reader: &Reader, record: TransactionId, number: u32) -> Result<Place, ApiError> {
+    reader.check(&record)?;
     let entry = reader.query().series_entry(Series::Revisions(record), number, reader.height)?;
     Ok(entry.ok_or(ApiError::NotFound)?.place)
 }

@@ -139,7 +139,7 @@ impl Table {
             }
             other => other?,
         };
-        if let Some(advice) = reader.api.search.advise_on_paths(&selection)? {
+        if let Some(advice) = reader.advice_on_paths(&selection)? {
             return Ok(sentence(&advice));
         }
         let Some(filter) = &selection.filter else { return Ok(None) };
