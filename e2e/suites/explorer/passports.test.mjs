@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { summary } from '../../../node/rules/verifier/js/summary.mjs'
 import { CAIRN, DATA, addresses, assertFitsAndIsAccessible, cairn, close, create, key, open, ownLedger } from './harness.mjs'
 
-const root = await ownLedger('passports', 170)
+const root = await ownLedger('passports', 68)
 const GENESIS = join(DATA, 'passports', 'genesis.json')
 const SCREEN = { width: 390, height: 720 }
 
@@ -58,7 +58,7 @@ test('a copy never has the first screen of the original, whatever names its forg
   by('Client', `attest key ${forger} --name Pit.`)
   // The forger is even first, and a member has named the forger's key.
   const copy = create('Forger', STONE, '--class', 'gems')
-  const member = join('passports', 'validator-0', 'member')
+  const member = join('passports', 'members', 'validator-0')
   by(member, `attest key ${forger} --name Customer`)
   const [real, classless] = [create('Pit', STONE, '--class', 'gem'), create('Forger', STONE)]
   const unendorsed = await firstScreen(`assets/${real}`)
