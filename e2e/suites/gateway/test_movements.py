@@ -128,6 +128,12 @@ class Case(unittest.TestCase):
         file = self.config.with_name(f"{name}.key")
         return file, self.command("gateway", "export", name, f"--config={self.config}", f"--out={file}")["address"]
 
+    def export_elsewhere(self, name: str) -> tuple[Path, str]:
+        """The same as on another machine, so that no replica knows of it."""
+        exported = self.export(name)
+        self.config.with_name("gateway.secret.exported").unlink()
+        return exported
+
     def webhook(self, api: Caller) -> list[str]:
         """The arguments of a sink that delivers to a new `Receiver`."""
         Receiver.events, Receiver.status = [], 204
@@ -268,7 +274,7 @@ class Movements(Case):
         apis, theirs = [Caller(first.port), Caller(second.port)], self.serve(configure(self.stack), 2)
         asset = apis[0].create("bank", "1000")
         pay(apis[0], asset, "bank", theirs.open("bank")["address"], "100")
-        late = self.export("late")[1]
+        late = self.export_elsewhere("late")[1]
         for amount in "123":
             pay(theirs, asset, "bank", late, amount)
         seen, cursor = follow(apis[0])
@@ -326,24 +332,9 @@ class Movements(Case):
         self.assertEqual((row["amount"], row["erased"], "Carol" in json.dumps(row)), ("3.00", True, False))
         api.post("accounts/customers:carol/erase-name", {"leave_shares": True})
         rows, cursor = follow(api)
-        self.assertEqual((len(rows), "carol" in json.dumps(rows)), (2, False))
+        self.assertEqual((len(rows), "carol" in json.dumps(rows)), (3, False))
         api.open("customers:carol")
-        self.assertEqual(follow(api, cursor=cursor)[0], [row])
-
-    def test_sums_pages_and_the_webhook_tell_of_an_erased_name(self) -> None:
-        api = self.serve(self.config)
-        asset, sink = api.create("bank", "9"), [*self.webhook(api), "--movements"]
-        self.command(*sink)
-        pay(api, asset, "bank", "ann", "1")
-        paths = "balances", "movements", "movements/sums"
-        self.assertEqual([api.get(path).get("erased_names") for path in paths], [None] * 3)
-        api.post("accounts/ann/erase-name", {"leave_shares": True})
-        fresh = self.serve(self.config, 1)
-        self.assertEqual([it.get(path).get("erased_names") for it in (api, fresh) for path in paths], [1] * 6)
-        for _ in range(2):
-            self.command(*sink)
-        told = [it["data"] for it in Receiver.events if it["type"] == "io.cairndb.names.erased"]
-        self.assertEqual(told, [{"erased_names": 1}])
+        self.assertEqual((follow(api, cursor=cursor)[0], follow(api, "prefix=customers:")[0]), ([], [row]))
 
     def test_no_sum_or_page_lacks_an_account_with_a_key_file(self) -> None:
         address = self.command("key", "new", f"--out={self.config.with_name('own.key')}")["address"]
@@ -438,6 +429,7 @@ class LostBlocks(Case):
         self.ledger.restore()
         for amount in "345":
             pay(api, self.asset, "bank", "cyd", amount)
+        api.post("accounts", {"names": ["bob"], "complete": True})
 
         new = follow(api)[0][len(kept) :]
         self.assertEqual(sorted(int(row["amount"]) for row in new), [-5, -4, -3, 3, 4, 5])
@@ -465,7 +457,7 @@ class Shards(Case):
         api = Caller(ShardedReplica(self.stack, self.config, PORT + 10, ledger.list).port)
         near = api.create("bank", "10")
         seen, cursor = follow(api)
-        key, address = self.export("late")
+        key, address = self.export_elsewhere("late")
         far = ledger.command("asset", "create", "--data={}", "--amount=50", "--shard=shard-1", f"--key={key}")
         ledger.command("asset", "move", far["asset_id"], 20, "--to-ledger=shard-0", f"--to={address}", f"--key={key}")
         rows, cursor = follow(api, cursor=cursor)

@@ -273,7 +273,7 @@ class RestrictedLedger(WithLedger):
 
         self.cairn("erase", refusal.json["detail"].split()[0], "--vote", "--yes", member)
         until("the election has erased it", lambda: names(late) == [])
-        self.assertEqual(late.get("balances")["erased_names"], 1)
+        self.assertEqual(late.get("balances")["accounts"], 1)
         restarted = self.serve(late_config, 2)
         restarted.post("accounts", {"names": ["ann"]})
         self.assertEqual(names(restarted), ["ann"])

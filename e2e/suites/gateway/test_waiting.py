@@ -74,6 +74,15 @@ class Waiting(unittest.TestCase):
         self.assertEqual(len({it["name"] for it in listed["items"]}), 1000)
         self.assertNotIn("next", listed)
 
+    def test_calls_wait_for_a_final_balance_without_a_thread_each(self) -> None:
+        self.api.create("ann", "1")
+        time_ms = request(self.ledger.ports[0], "GET", "/api/v2/status?current=true").json["time_ms"]
+        paths = ["accounts/ann/balances", "balances", "movements/sums"] * 50
+        with ThreadPoolExecutor(len(paths)) as pool:
+            codes = set(pool.map(lambda path: self.api.ask("GET", f"{path}?until={time_ms}").problem[1], paths))
+        self.assertEqual(codes, {"NOT_FINAL"})
+        self.assertLess(len(list(Path(f"/proc/{self.replica.child.pid}/task").iterdir())), 50)
+
     def test_no_route_signs_after_its_caller_has_left(self) -> None:
         def height() -> int:
             return int(request(self.ledger.ports[0], "GET", "/api/v2/status").json["height"])

@@ -201,7 +201,7 @@ fn export(
         Err(error) => format!("{file} cannot be written ({error}), so every replica"),
     };
     note!(
-        "unless {name} is opened, give its name to POST /v1/accounts. {others} leaves it out of sums and the feed until then"
+        "if {name} is not opened yet, give its name to POST /v1/accounts. {others} leaves it out of sums and the feed until then"
     );
     Ok(printed_public(key.public(), key.signer()))
 }
