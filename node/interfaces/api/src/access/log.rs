@@ -222,8 +222,9 @@ impl BodyObserver for RequestLog {
 
 impl Drop for RequestLog {
     fn drop(&mut self) {
-        let RequestContext { id, route, since_arrival, transactions, decided_height, trace } =
-            &*self.context;
+        let RequestContext {
+            id, route, since_arrival, transactions, decided_height, trace, ..
+        } = &*self.context;
         if let Some(trace) = trace.get() {
             trace.answered(self.status);
         }
