@@ -250,8 +250,7 @@ impl Reader {
         if !self.shows(&root)? {
             return Ok(None);
         }
-        let lineage = Lineage::of(self.query(), root, self.indexed_or_all())?;
-        Ok(lineage.map(|it| it.within(self.readable.clone())).transpose()?)
+        Ok(Lineage::of(self.query(), self.readable.clone(), root, self.indexed_or_all())?)
     }
 
     /// Up to `most` descendants after the one at a place; `None` while the index is not available.

@@ -76,24 +76,20 @@ fn in_chain(place: Place) -> (Height, u32) {
 }
 
 impl<'q> Lineage<'q> {
-    /// `None` if there is no such asset.
+    /// `None` if there is no such asset. The walk ends at each asset that is not `readable`, and no [`Member`] has such a
+    /// parent.
     pub fn of(
         query: &'q Query,
+        readable: Readable,
         root: TransactionId,
         as_of: Height,
     ) -> Result<Option<Self>, StoreError> {
         let Some(place) = creation_place(query, &root, as_of)? else { return Ok(None) };
         let root = Member::from(&*query.outline(place)?);
         let descends = HashMap::from([(root.id, true)]);
-        let readable = Readable::Everything;
-        Ok(Some(Self { query, as_of, readable, root, members: HashMap::new(), descends }))
-    }
-
-    /// Lets the walk end at each asset that is not readable. No [`Member`] then has such a parent.
-    pub fn within(mut self, readable: Readable) -> Result<Self, StoreError> {
-        self.readable = readable;
-        self.root = self.without_hidden_parents(self.root.clone())?;
-        Ok(self)
+        let mut lineage = Self { query, as_of, readable, root, members: HashMap::new(), descends };
+        lineage.root = lineage.without_hidden_parents(lineage.root.clone())?;
+        Ok(Some(lineage))
     }
 
     fn without_hidden_parents(&self, mut member: Member) -> Result<Member, StoreError> {

@@ -13,7 +13,8 @@ use cairn_store::testing::Draft;
 use super::*;
 use crate::{
     access::{AccessSettings, ClassIds, Rights},
-    readable::PUBLIC_REQUESTS_MAX,
+    readable::{PUBLIC_REQUESTS_MAX, Readable},
+    reads::lineage::Lineage,
 };
 
 /// A word in all data and metadata that only a reader of everything may see.
@@ -412,11 +413,11 @@ async fn a_stranger_reads_an_asset_with_its_provenance_and_verifies_its_receipt(
 async fn a_forged_cursor_leads_to_no_hidden_asset() {
     let registry = Registry::new("cursors");
     let query = &registry.world.api.query;
-    let readable = crate::pages::Readable::Classes(Arc::new(["stone".to_owned()].into()));
+    let readable = Readable::Classes(Arc::new(["stone".to_owned()].into()));
     let of_lot = query.committed_at(&registry.lot.id, query.height()).unwrap().unwrap();
     for place in [of_lot, Place { index: 99, ..of_lot }] {
-        let lineage = crate::reads::lineage::Lineage::of(query, registry.stone.id, query.height());
-        let mut lineage = lineage.unwrap().unwrap().within(readable.clone()).unwrap();
+        let lineage = Lineage::of(query, readable.clone(), registry.stone.id, query.height());
+        let mut lineage = lineage.unwrap().unwrap();
         let page = lineage.descendants(&registry.world.api.search, Some(place), 9);
         assert_eq!(page.unwrap_err(), ApiError::Cursor);
     }

@@ -118,9 +118,8 @@ async fn get_page(
     let shared = Arc::clone(api);
     let readable = Readable::current();
     let reading = api.read_blocking(move |query| {
-        let lineage = Lineage::of(query, id, as_of)?;
-        let lineage = lineage.ok_or_else(|| missing_asset_error(query, id, as_of))?;
-        let mut lineage = lineage.within(readable)?;
+        let lineage = Lineage::of(query, readable, id, as_of)?;
+        let mut lineage = lineage.ok_or_else(|| missing_asset_error(query, id, as_of))?;
         // One row more than requested shows whether there is another page.
         let members = match direction {
             Direction::Descendants => lineage.descendants(&shared.search, after, limit + 1)?,
