@@ -137,31 +137,29 @@ def signer_file(key: Path, works: bool) -> str:
     return str(path)
 
 
-def prepare_all(step: Step, connection: str) -> list[Step]:
-    def run(line: str, text: str = "") -> str:
-        return subprocess.run(
-            [sys.argv[1], *line.split()],
-            input=text,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            text=True,
-            check=False,
-        ).stdout
+def prepare_all(step: Step, connection: str) -> Step:
+    def run(line: str, text: str = "") -> subprocess.CompletedProcess[str]:
+        return subprocess.run([sys.argv[1], *line.split()], input=text, capture_output=True, text=True, check=False)
 
     signed = []
     for it in step["steps"]:
         [(receiver, amount)] = it["to"]
+        flags = f"--idempotency-key={it['key']}" if "key" in it else ""
+        flags += f" --metadata={json.dumps(it['metadata'], separators=(',', ':'))}" if "metadata" in it else ""
         prepared = run(
-            f"tx prepare {connection} --owner={public_key(Path(step['by']))} --asset={it['asset']} --to={with_addresses(receiver)}:{amount}"
+            f"tx prepare {connection} {flags} --owner={public_key(Path(step['by']))} --asset={it['asset']} --to={with_addresses(receiver)}:{amount}"
         )
-        signed.append(run(f"tx sign - --key={step['by']}", prepared).strip())
-    reports = map(json.loads, run(f"tx send - {connection} --output=json", "\n".join(signed)).splitlines())
-    return [{"ids": [it["id"]]} if it["status"] == "committed" else {"error": json.dumps(it)} for it in reports]
+        if prepared.returncode:
+            return {"error": prepared.stderr}
+        signed.append(run(f"tx sign - --key={step['by']}", prepared.stdout).stdout.strip())
+    reports = map(json.loads, run(f"tx send - {connection} --output=json", "\n".join(signed)).stdout.splitlines())
+    results = [{"ids": [it["id"]]} if it["status"] == "committed" else {"error": json.dumps(it)} for it in reports]
+    return {"results": results}
 
 
 def perform(step: Step, connection: str) -> Step:
     if step["do"] == "prepare_all":
-        return {"results": prepare_all(step, connection)}
+        return prepare_all(step, connection)
     if step["do"] == "together":
         with ThreadPoolExecutor(len(step["steps"])) as pool:
             return {"results": list(pool.map(lambda it: perform(it, connection), step["steps"]))}

@@ -162,6 +162,8 @@ def write(ledger: Any, step: Step, key: cairn.Signer) -> Step:
             return ids(ledger.attest(step["about"], create(step), key))
         case "claim":
             return ids(client.claim(step["id"], key, amount=step.get("amount", "everything")))
+        case "reverse" if "cosigner" in step:
+            return ids(client.reverse(step["id"], key, cairn.SigningKey.read(step["cosigner"])))
         case "revoke" | "refund" | "cancel" | "reverse":
             return ids(getattr(client, step["do"])(step["id"], key))
         case "open":

@@ -311,7 +311,9 @@ impl Ledger {
                 let reversal = Reversal::of(subject()?);
                 let reversal =
                     public(&step["owner"]).into_iter().fold(reversal, Reversal::receiver);
-                ids(&[client.reverse(&reversal, &[key])?])
+                let cosigner = step["cosigner"].as_str().map(keys::load).transpose()?;
+                let signers = Vec::from_iter([key].into_iter().chain(&cosigner));
+                ids(&[client.reverse(&reversal, &signers)?])
             }
             "revoke" => ids(&[client.revoke(&subject()?, &[key])?]),
             end @ ("claim" | "refund" | "cancel") => {

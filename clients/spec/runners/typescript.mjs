@@ -203,7 +203,8 @@ async function perform({ do: name, kms, ...step }, signal) {
   }
   const signer = kms === undefined ? key : external
   const ending = (it) => (signal ? it.withSignal(signal) : it)
-  const local = ending(new Wallet(await having(step.id), signer))
+  const cosigners = name === 'reverse' && step.cosigner ? [await readKeyFile(step.cosigner)] : []
+  const local = ending(new Wallet(await having(step.id), signer, ...cosigners))
   const wallet = ledger instanceof Shards ? ending(new ShardedWallet(ledger, signer)) : local
   return writes(wallet, local)[name](await inShares(step))
 }

@@ -7,6 +7,7 @@ import { PaymentError, unlessPruned, unlessStoreUnavailable } from './errors.js'
 import { checkUnusedElsewhere, concealedForm, findEarlier, formsOf, hasUsedAny, isSameShare } from './idempotency.js'
 import { canonical } from './json.js'
 import { bareKey, type PublicKey, type Signer } from './keys.js'
+import { checkLookalikes } from './lookalikes.js'
 import {
   checkedWrite,
   checkNoName,
@@ -23,7 +24,7 @@ import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.
 import { change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
-import { checkFormerKeys } from './successors.js'
+import { checkFormerKeys, hasFormerKeys } from './successors.js'
 import { idempotencyKey, type Metadata, randomSalt, type Terms, withTerms } from './terms.js'
 import {
   AMOUNT_MAX,
@@ -132,6 +133,8 @@ export class Payment {
     if (!text || !concealed || !how.signer) return payment
     const isSealed = payment.protection.sealsText(text)
     if (isSealed) await checkFormerKeys(client, how.signer)
+    else if (!how.terms?.repays && !how.terms?.reverses && !(await hasFormerKeys(client, how.signer)))
+      await payment.checkLookalikes(await formsOf(client, how.signer, text))
     payment.#addConcealedKey(concealed, isSealed)
     return payment
   }
@@ -167,6 +170,14 @@ export class Payment {
     const { payer, key } = idempotencyKey(this.keys[0] ?? '', concealed)
     this.#otherMetadata = withTerms(plain, { idempotency: { ...plain?.$cairn?.idempotency, payer, key } })
     if (isUsed) [this.#metadata, this.#otherMetadata] = [this.#otherMetadata, plain]
+  }
+
+  /** For a payer that cannot compute all forms of its key. */
+  checkLookalikes(forms: string[]): Promise<void> {
+    const [{ to, amount }, payer] = [this.#shares[0] as Share, this.keys[0] ?? '']
+    const sealed = [...this.protection.readers.keys()]
+    const { asset } = this.transfer
+    return checkLookalikes(this.client, { asset, payer, forms, to, amount: this.amount && amount, sealed })
   }
 
   /** The committed transaction of its idempotency key. Throws if that is another payment. */
@@ -321,6 +332,7 @@ async function prepare(
   }
   const earlier = text === undefined ? undefined : await payment.earlier()
   if (earlier) throw new PaymentError(`the payment is committed as ${earlier.id}`, { code: 'ALREADY_COMMITTED' })
+  if (text !== undefined && !payer) await payment.checkLookalikes([text])
   const texts = payer ? await formsOf(client, payer, text) : [text ?? []].flat()
   await checkUnusedElsewhere(client, payment.keys[0] ?? '', texts, transfer.asset)
   const chosen = await payment.choose(isDraft)

@@ -59,7 +59,7 @@ export async function reverse(
   signers: [Signer, ...Signer[]],
   id: string,
   options: ReverseOptions,
-  pay: (transfer: Transfer, terms: Pick<Terms, 'reverses' | 'repays'>) => Promise<Sent>,
+  pay: (transfer: Transfer, terms: Pick<Terms, 'reverses' | 'repays'>, owners: [Signer, ...Signer[]]) => Promise<Sent>,
 ): Promise<Sent> {
   checkOptions(options, ['metadata', 'owner'])
   const signer = signers[0].publicKey
@@ -75,6 +75,8 @@ export async function reverse(
   const ofAuthority = `${reason} to ${receiver}`
   const authority = await keysEver(client, standing)
   const keys = authority.map((it) => idempotencyKey(it, ofAuthority))
+  // The payer's own shares must not pay it back.
+  const further = signers.slice(1).filter((it) => !keysOf(returned.to).includes(it.publicKey))
   let found = await repaid(client, reversal, reason, keys)
   for (let rivals = 0; ; rivals++) {
     const { left, completion, number, repays } = found
@@ -84,7 +86,8 @@ export async function reverse(
     const terms = repays ? { repays } : { reverses: id }
     const rest = { to: returned.to, amount: left }
     const name = numbered(reason, number)
-    const payBack = (metadata: object | null) => pay({ asset, ...rest, metadata, idempotencyKey: name }, terms)
+    const payBack = (metadata: object | null) =>
+      pay({ asset, ...rest, metadata, idempotencyKey: name }, terms, [signers[0], ...further])
     const unmarked = (error: unknown) => (hasCode(error, 'CLASS_SCHEMA') ? payBack(metadata) : Promise.reject(error))
     try {
       if (signer === receiver) return await payBack({ ...metadata, reverses: id }).catch(unmarked)

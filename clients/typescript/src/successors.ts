@@ -3,6 +3,7 @@ import type { Api } from './api.js'
 import { PaymentError, unlessPruned } from './errors.js'
 import { route } from './http.js'
 import { ownKeyOf, type PublicKey, type Signer } from './keys.js'
+import { PAYERS_MAX, perClient, Recent } from './memory.js'
 import { agreed, type Reads } from './reads.js'
 import type { Signed } from './signed.js'
 
@@ -20,15 +21,29 @@ export async function checkNotReplaced(client: Reads, receivers: readonly Public
   }
 }
 
+/** By address and successor: the keys that have signed before it. */
+const predecessorsOf = /* @__PURE__ */ perClient(() => new Recent<string, PublicKey[]>(PAYERS_MAX))
+
+/** Whether a key has all keys that have signed for its address before it. Only the ledger shows a gap. */
+export async function hasFormerKeys(client: Reads, signer: Signer): Promise<boolean> {
+  const [address, own] = [signer.publicKey, ownKeyOf(signer)]
+  if (own === address) return true
+  let before = predecessorsOf(client.http).get(`${address} ${own}`)
+  if (!before) {
+    await client.currentHeight()
+    const { successors } = await client.get<{ successors: { key: PublicKey }[] }>(route`accounts/${address}/signer`)
+    const chain = [address, ...successors.map((it) => it.key), own]
+    before = chain.slice(0, chain.indexOf(own))
+    // Until it is a successor itself, others can come before it.
+    if (before.length <= successors.length) predecessorsOf(client.http).set(`${address} ${own}`, before)
+  }
+  return before.every((key) => signer.former?.some((it) => ownKeyOf(it) === key))
+}
+
 /** Throws for a successor that cannot tell whether a former key has made a write that only its secret finds. */
 export async function checkFormerKeys(client: Reads, signer: Signer): Promise<void> {
-  const [address, own] = [signer.publicKey, ownKeyOf(signer)]
-  if (own === address) return
-  await client.currentHeight()
-  const { successors } = await client.get<{ successors: { key: PublicKey }[] }>(route`accounts/${address}/signer`)
-  const chain = [address, ...successors.map((it) => it.key), own]
-  if (chain.slice(0, chain.indexOf(own)).every((key) => signer.former?.some((it) => ownKeyOf(it) === key))) return
-  const cause = `this key lacks a former key of ${address}, so it cannot tell whether that has made this write`
+  if (await hasFormerKeys(client, signer)) return
+  const cause = `this key lacks a former key of ${signer.publicKey}, so it cannot tell whether that has made this write`
   const remedy = 'add the former keys, or use an idempotency key that is no sealed value'
   throw new PaymentError(`${cause}: ${remedy}`, { code: 'FORMER_KEY_MISSING' })
 }

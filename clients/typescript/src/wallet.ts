@@ -246,7 +246,9 @@ export class Wallet {
 
   /** Pays back all that a receiver got in a transfer, as that receiver or as the authority. It happens once. */
   reverse(payment: string, options: ReverseOptions = {}): Promise<Sent> {
-    return reverse(this.client, this.#signers, payment, options, (transfer, terms) => this.#pay(transfer, terms))
+    return reverse(this.client, this.#signers, payment, options, (transfer, terms, owners) =>
+      new Wallet(this.client, ...owners).#pay(transfer, terms),
+    )
   }
 
   /** Chooses outputs of both parties, and signs the own side. The offer ends when either spends one of them. */

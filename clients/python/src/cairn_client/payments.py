@@ -32,11 +32,12 @@ from .idempotency import (
     with_key,
 )
 from .keys import Signer
+from .lookalikes import check_lookalikes
 from .protection import Protection, has_data, protection_of
 from .seal_paths import Seal
 from .sending import Sent, Submission, committed, sign
 from .session import Session, check_future
-from .successors import check_former_keys
+from .successors import check_former_keys, has_former_keys
 from .terms import Deadline, Draft, key_of, metadata_of, own_metadata, recipients, unix_ms
 from .transaction import (
     TERMS,
@@ -177,6 +178,8 @@ def prepare_leg(
         raise ValueError(f"{cause}: use `transfer`, or a key that is no sealed value")
     payment.wallet.reserves = reserves
     yield from payment.once().check_unused()
+    if forms and not payer:
+        yield from payment.check_lookalikes(forms)
     yield from check_unused_elsewhere(session, owners[0], forms, transfer.asset)
     spent = yield from payment.choose()
     if not transfer.spend:
@@ -268,6 +271,19 @@ class _Payment:
     def once(self) -> Once:
         session, text = self.wallet.session, self.transfer.idempotency_key
         return Once(session, text, self.metadata, self.protection, self._is_same, self.other_key)
+
+    def check_lookalikes(self, forms: Sequence[str]) -> Flow[None]:
+        """For a payer that cannot compute all forms of its key."""
+        [(to, amount), *_], wallet = self._shares_of(0), self.wallet
+        return check_lookalikes(
+            wallet.session,
+            wallet.asset,
+            wallet.keys[0],
+            forms,
+            to=to,
+            amount=amount or None,
+            sealed=self.protection.readers,
+        )
 
     def pay(self, keys: Sequence[Signer]) -> Flow[Sent]:
         """Pay under the idempotency key, in the queue of these keys unless the outputs are named."""
@@ -401,6 +417,8 @@ def payment_of(
         yield from check_former_keys(session, signer)
         # The hash of the text would confirm a guess of a sealed value.
         payment.metadata[TERMS]["idempotency"]["key"], payment.other_key = other_key, key_of(forms[0])
+    elif signer and forms and not refund and not (yield from has_former_keys(session, signer)):
+        yield from payment.check_lookalikes(forms)
     return payment
 
 

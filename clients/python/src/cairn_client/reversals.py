@@ -121,6 +121,9 @@ def _repay(
         )
         return (yield from perform(session, act, keys))[0]
 
+    # The payer's own shares must not pay it back.
+    keys = [keys[0], *(it for it in keys[1:] if it.public not in keys_of(payer))]
+
     def pay(metadata: Json) -> Flow[Sent]:
         name = reversal.key_of_receiver(repaid.number)
         back = Transfer(asset, to=[Share(payer, repaid.left)], metadata=metadata, idempotency_key=name)

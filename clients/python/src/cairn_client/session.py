@@ -86,6 +86,8 @@ class Session:
         self.creations = Recent[str, Parsed](256)
         # By payer: the key with which it conceals idempotency keys.
         self.secrets: Recent[str, SigningKey] = Recent(_PAYERS_MAX)
+        # By address and successor: the keys that have signed before it.
+        self.predecessors: Recent[tuple[str, str], set[str]] = Recent(_PAYERS_MAX)
         # Until this moment of `time.monotonic`, the ledger is known to have no other shards.
         self.unsharded_until = -math.inf
         # The classes of which this shard is known to have the freezes.
@@ -130,6 +132,7 @@ class Session:
             self.recent_versions,
             self.creations,
             self.secrets,
+            self.predecessors,
             self.taken,
             self.listed,
             self.ancestors,

@@ -25,14 +25,25 @@ def check_not_replaced(session: Session, receivers: Iterable[str]) -> Flow[None]
             raise PaymentError(f"{cause}: {remedy}", "KEY_REPLACED")
 
 
+def has_former_keys(session: Session, key: Signer) -> Flow[bool]:
+    """Whether a key has all keys that have signed for its address before it. Only the ledger shows a gap."""
+    if (own := own_key(key)) == key.public:
+        return True
+    if not (before := session.predecessors.get((key.public, own))):
+        yield from session.current_height()
+        successors = [
+            it["key"] for it in (yield from session.read(f"accounts/{key.public}/signer"))["successors"]
+        ]
+        before = {key.public, *takewhile(own.__ne__, successors)}
+        # Until it is a successor itself, others can come before it.
+        if own in successors:
+            session.predecessors.put((key.public, own), before)
+    return before <= set(map(own_key, former_keys(key)))
+
+
 def check_former_keys(session: Session, key: Signer) -> Flow[None]:
     """Fails for a successor that cannot tell whether a former key has made a write that only its secret finds."""
-    if (own := own_key(key)) == key.public:
-        return
-    yield from session.current_height()
-    successors = (yield from session.read(f"accounts/{key.public}/signer"))["successors"]
-    before = {key.public, *takewhile(own.__ne__, (it["key"] for it in successors))}
-    if before - set(map(own_key, former_keys(key))):
+    if not (yield from has_former_keys(session, key)):
         cause = (
             f"this key lacks a former key of {key.public}, so it cannot tell whether that has made this write"
         )
