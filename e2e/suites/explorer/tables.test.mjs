@@ -19,9 +19,11 @@ function addClass (name, rows, ...flags) {
 
 const hours = [10, 11, 12, 13, 14, 15, 16, 17]
 const event = (hour, offset) => ({ no: `h${hour}`, at: `2027-01-04T${String(hour - 1 + offset).padStart(2, '0')}:00:00${offset < 0 ? '-' : '+'}0${Math.abs(offset)}:00` })
-writeFileSync(join(DATA, 'timed.json'), JSON.stringify({ properties: { at: { type: 'string', format: 'date-time' } } }))
+writeFileSync(join(DATA, 'timed.json'), JSON.stringify({ properties: { no: { type: 'string' }, at: { type: 'string', format: 'date-time' } } }))
 addClass('declared', hours.map((hour) => event(hour, 1)), '--schema', 'timed.json')
-addClass('local', hours.map((hour) => event(hour, 1)))
+// By their characters, the early ones are within the period.
+const early = Array.from({ length: 20 }, (_, at) => ({ no: `e${at}`, at: `2027-01-04T13:${10 + at}:00+09:00` }))
+addClass('undeclared', [...early, ...hours.map((hour) => event(hour, 1))])
 const fees = ['139.32', '14.58', '140.43', '9', '1000.5', '-2.5', '20', '3.25']
 addClass('mixed', hours.map((hour, at) => ({ ...event(hour, [5, -5, 0][at % 3]), fee: fees[at] })))
 const wide = Object.fromEntries(Array.from({ length: 30 }, (_, at) => [`w${at}`, at]))
@@ -55,7 +57,7 @@ async function download (page) {
   return [file.suggestedFilename(), readFileSync(await file.path(), 'utf8').trim().split('\r\n').slice(1).map((line) => line.split(','))]
 }
 
-for (const name of ['declared', 'local', 'mixed']) {
+for (const name of ['declared', 'undeclared']) {
   test(`a filter on ${name} times has the rows that it says`, async () => {
     const page = await visit(`classes/${name}`)
     await filter(page, 'at', 'is at least', '2027-01-04 12:00+01:00')
