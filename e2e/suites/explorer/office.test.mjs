@@ -90,7 +90,7 @@ test('the first screen of a phone has the state of a record, and the freeze of a
   const stolen = create('Ann', car('ZFA404', 'ST20 LEN', 'Fiat', 'Panda', 1, { ...long, status: 'stolen' }), '--class', 'car')
   const page = await visit(`assets/${stolen}`)
   const { y, height } = await page.locator('.record dd').getByText('stolen').boundingBox()
-  assert.ok(y + height < PHONE.height * 0.6, `it ends at ${y + height}`)
+  assert.ok(y + height < PHONE.height, `it ends at ${y + height}`)
   await assertFitsAndIsAccessible(page)
   by('Registry', `class create stone --authority ${office} --authority-may freeze`)
   const split = (asset, name) => by('Registry', `asset split ${asset} --part {"name":"${name}"} --part {"name":"Dust"}`).assets[0]

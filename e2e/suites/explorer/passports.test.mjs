@@ -100,7 +100,7 @@ test('the past says that it is the past, and what holds now', async () => {
   const { height } = (await read(`assets/${part}`)).created
   by('Guild', `authority freeze --asset ${lot} --descendants --reason Conflict`)
   const { text, isGreen } = await firstScreen(`assets/${part}?as_of=${height}`)
-  assert.match(text, new RegExp(`^This is the past: the ledger after block ${height}.* Its present status is frozen\\. It was in force then\\.`))
+  assert.match(text, new RegExp(`^This is the past: the ledger after block ${height}.* Its present status is recalled\\. It was in force then\\.`))
   assert.equal(isGreen, false)
   for (const path of [`keys/${pit}`, 'classes/gem', 'assets']) assert.equal((await textsOf(`${path}?as_of=${height}`, '.past')).length, 1, path)
   const page = await visit(`assets/${part}?as_of=${height}`)

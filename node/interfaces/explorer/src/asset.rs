@@ -152,10 +152,11 @@ fn head(
 /// For a page of the past: a warning if the asset is not in force now.
 fn status_now(reader: &Reader, asset: &Asset) -> Result<Markup, ApiError> {
     let query = reader.query();
-    let status = StateReader::default().judge(query, asset, query.height())?.status;
+    let now = StateReader::default().judge(query, asset, query.height())?;
+    let is_recalled = now.state.is_some_and(|it| it.recall.is_some());
     Ok(html! {
-        @if let Some(status) = status.filter(|it| *it != AssetStatus::InForce) {
-            p.warning { "Its present status is " b { (status) } "." }
+        @if let Some(status) = now.status.filter(|it| *it != AssetStatus::InForce) {
+            p.warning { "Its present status is " b { @if is_recalled && status == AssetStatus::Frozen { "recalled" } @else { (status) } } "." }
         }
     })
 }
