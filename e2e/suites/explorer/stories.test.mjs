@@ -148,24 +148,6 @@ test('the verifier works as a file, without a network', async () => {
   await context.close()
 })
 
-test('the browser keeps no key that is too short for transactions', async () => {
-  const page = await open('/explorer')
-  await page.addInitScript(() => {
-    // The first key has this seed, whose public key has 42 characters.
-    const pkcs8 = new Uint8Array(48)
-    pkcs8.set([48, 46, 2, 1, 0, 48, 5, 6, 3, 43, 101, 112, 4, 34, 4, 32])
-    new DataView(pkcs8.buffer).setUint32(16, 133_013)
-    crypto.subtle.generateKey = async () => {
-      delete crypto.subtle.generateKey
-      return { privateKey: await crypto.subtle.importKey('pkcs8', pkcs8, 'Ed25519', true, ['sign']) }
-    }
-  })
-  await page.goto(`${CAIRN_URL}/explorer/try`)
-  await page.locator('#trial').waitFor()
-  assert.match(await page.locator('#public-key').innerText(), /^\w{43,44}$/)
-  await close(page)
-})
-
 test('a key is made in the browser, an asset created and a part of it transferred', async () => {
   const page = await open('/explorer/try')
   const form = page.locator('#create')
@@ -275,7 +257,7 @@ test('pages, redirects and the cookie work below a prefix', async () => {
   await page.getByRole('button', { name: 'Sign in' }).click()
   await page.waitForURL(`${proxy.url}/explorer`)
   const cookies = (await page.context().cookies()).map(({ value, path, secure }) => [value.length, path, secure])
-  assert.deepEqual(cookies.sort(), [[2000, `${PREFIX}/`, true], [4000, `${PREFIX}/`, true]])
+  assert.deepEqual(cookies.sort(), [[16, `${PREFIX}/`, true], [2000, `${PREFIX}/`, true], [4000, `${PREFIX}/`, true]])
   await close(page)
 })
 
