@@ -113,6 +113,8 @@ function start () {
   setInterval(isInSession, CHECK_MS)
   tabs.addEventListener('message', isInSession)
   for (const form of document.querySelectorAll('.sign-out')) form.addEventListener('submit', signOut)
+  // The new cookie comes before the next page, and asking for this one again would cancel that.
+  document.querySelector('.sign-in')?.addEventListener('submit', () => { hasEnded = true })
   if (!sessionStorage.getItem(LOADED)?.startsWith(`{"session":${JSON.stringify(session)},`)) forgetLoadedKey()
   // Whoever signs in takes over what was made without signing in.
   for (const name of MADE.filter((it) => !secret(it) && localStorage.getItem(it))) {

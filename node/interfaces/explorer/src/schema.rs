@@ -77,14 +77,22 @@ pub(super) fn inputs(class: &ClassVersion, rules: &RegisterRules, part: &str) ->
     let outline = outlined(definition.get(part).unwrap_or(&Value::Null));
     let outline = parsed(&outline);
     let mut named = demanded(&definition, rules, part);
-    let sealed = definition.get("sealed").and_then(Value::as_array).unwrap_or_default();
-    named.extend(sealed.iter().filter_map(|it| {
-        let mut names = it.get("field")?.as_str()?.split('.');
-        let is_in_part = names.next() == part.strip_suffix("_schema");
-        Some((names.next().filter(|_| is_in_part)?, false))
-    }));
+    let mut sealed = sealed_members(&definition, "data.");
+    if part != "data_schema" {
+        // `--seal price` names the field in both parts, and one input is enough.
+        let in_metadata = sealed_members(&definition, "metadata.").into_iter();
+        sealed = in_metadata.filter(|name| !sealed.contains(name)).collect();
+    }
+    named.extend(sealed.into_iter().map(|name| (name, false)));
     let fields = fields(&outline, &named);
     (!fields.is_empty()).then(|| html! { @for field in &fields { (field.input()) } })
+}
+
+/// The members of the data or the metadata in which a class seals something. `root` begins their paths.
+fn sealed_members<'v>(definition: &'v Value<'v>, root: &str) -> Vec<&'v str> {
+    let sealed = definition.get("sealed").and_then(Value::as_array).unwrap_or_default();
+    let paths = sealed.iter().filter_map(|it| it.get("field")?.as_str());
+    paths.filter_map(|path| path.strip_prefix(root)?.split('.').next()).collect()
 }
 
 /// Whether the data may have fields for which [`inputs`] has none.
