@@ -49,7 +49,7 @@ const cut = split(rough, 'stone', 'S-1')
 const dust = split(cut, 'hush-lot', 'hush-dust')
 const powder = split(dust, 'hush-lot', 'hush-powder')
 by('Seller', `asset transfer --asset ${powder} --to ${holder}`)
-by('Banker', `authority freeze --asset ${rough} --reason hush`)
+by('Banker', `authority freeze --asset ${rough} --no-descendants --reason hush`)
 
 // A stone that is sold for hidden money, with public and hidden statements about it and about its parties.
 const stone = create('Registry', { serial: 'S-2', colour: 'blue', paid_with: ore }, '--class', 'stone', '--to', seller)
