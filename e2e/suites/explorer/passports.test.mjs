@@ -32,6 +32,7 @@ async function firstScreen (path) {
   const screen = await page.evaluate(() => {
     const isSeen = (it) => it.getBoundingClientRect().bottom <= innerHeight
     const isGreen = (it) => getComputedStyle(it).color === 'rgb(23, 105, 63)'
+    // biome-ignore lint/performance/useDomNodeTextContent: only the rendered text counts
     const text = [...document.querySelector('main').children].filter(isSeen).map((it) => it.innerText).join(' ')
     return { text: text.replace(/\s+/g, ' '), isGreen: [...document.querySelectorAll('main *')].filter(isSeen).some(isGreen) }
   })
