@@ -31,6 +31,32 @@ fn status(directory: &Path, url: &str, headers: &[(&str, &str)]) -> Option<u16> 
 }
 
 #[test]
+fn a_stranger_reads_an_asset_of_a_public_class_with_the_command() {
+    let mut federation = Federation::start("public-class", 1);
+    let node = &mut federation.nodes[0];
+    let shell = Shell::at(&node.directory, node.api);
+    let says = |line: &str| shell.says(&Vec::from_iter(line.split(' ')));
+    shell.key("a.key");
+    says("class create stone --unique serial --key a.key");
+    says("class create ore --unique serial --key a.key");
+    says(r#"asset create --class ore --data {"serial":"L"} --key a.key"#);
+    says(r#"asset split ore/L --class stone --part {"serial":"S-1"} --key a.key"#);
+    let [class, lot, stone] = [["class", "stone"], ["asset", "ore/L"], ["asset", "stone/S-1"]]
+        .map(|[command, name]| text(&shell.value(&[command, "show", name]), "id").to_owned());
+    node.stop();
+    node.edit_config(|config| format!("api.public_classes = ['{class}']\n{config}"));
+    node.start_and_serve();
+    until("the class is public", || node.asks(node.api, "/api/v2/assets").filter(|it| it.0 == 200));
+
+    let shown = says("asset show stone/S-1");
+    assert!(shown.contains(&lot) && !shown.contains("retiring"), "{shown}");
+    assert!(says("asset history stone/S-1 --since 2020-01-01").contains(&stone));
+    assert!(!says("asset history stone/S-1 --until 2020-01-01").contains(&stone));
+    assert!(shell.fails(1, &["asset", "show", &lot]).contains("there is no asset"));
+    node.trust().verify(says(&format!("asset receipt {stone}")).as_bytes()).unwrap();
+}
+
+#[test]
 fn a_founded_validator_and_its_gateway_serve_only_their_organisation() {
     let scratch = Scratch::new("closed");
     let mut node = place(&scratch.0, 0);

@@ -584,8 +584,8 @@ impl AdmittedClient {
 fn is_open_to_classes(request: &Request, pages: &dyn Pages) -> bool {
     let Some(route) = request.extensions().get::<MatchedPath>() else { return false };
     let route = route.as_str().trim_end_matches('/');
-    [Method::GET, Method::HEAD].contains(request.method())
-        && (routes::is_open(route) || pages.is_open_to_classes(route))
+    let is_get = [Method::GET, Method::HEAD].contains(request.method());
+    routes::is_open(route, is_get) || (is_get && pages.is_open_to_classes(route))
 }
 
 /// Whether a request has come from this machine, and no proxy has reported a client.

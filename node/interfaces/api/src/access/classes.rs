@@ -45,7 +45,7 @@ impl FromStr for ClassId {
         let (name, id) = text.split_once(':').map_or((None, text), |(name, id)| (Some(name), id));
         let id = id.parse().map_err(|_| {
             format!(
-                "{text:?} must be the id of a class, which `cairn class show NAME` prints: 64 hexadecimal digits"
+                "{text:?} must be the id of a class, which `cairn class show NAME` prints as its transaction: 64 hexadecimal digits"
             )
         })?;
         Ok(Self { id, name: name.map(str::to_owned) })

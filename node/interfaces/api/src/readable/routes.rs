@@ -37,7 +37,7 @@ enum Subject {
     Rows,
 }
 
-/// The open routes, for `GET` only. Before you add one, make sure that all of its answers, errors and cursors follow from
+/// The open routes. Before you add one, make sure that all of its answers, errors and cursors follow from
 /// its subject, and that its work is bounded.
 const OPEN: &[(&str, Subject)] = &[
     ("/api/v1/assets", Subject::Rows),
@@ -70,9 +70,10 @@ const OPEN: &[(&str, Subject)] = &[
     ("/api/v2/unique-values", Subject::Rows),
 ];
 
-/// Whether a reader of classes may `GET` the route with this pattern.
-pub(crate) fn is_open(route: &str) -> bool {
-    subject_of(route).is_some()
+/// Whether a reader of classes may read from the route with this pattern. `is_get` is false for a `POST` that only reads.
+pub(crate) fn is_open(route: &str, is_get: bool) -> bool {
+    // The body names the class, which the handler checks. Clients resolve `CLASS/VALUE` in this way.
+    subject_of(route).is_some() && (is_get || route == "/api/v2/unique-values")
 }
 
 fn subject_of(route: &str) -> Option<Subject> {

@@ -277,7 +277,8 @@ impl Registry {
         let [mut open, mut answered] = [BTreeSet::new(), BTreeSet::new()];
         for route in self.routes().into_iter().filter(|it| !DESCRIBING.contains(&it.as_str())) {
             let targets = self.targets(&route);
-            assert_eq!(self.ask(credential, "POST", &targets[0]).await.status, closed, "{route}");
+            let is_closed = self.ask(credential, "POST", &targets[0]).await.status == closed;
+            assert_eq!(is_closed, route != "/api/v2/unique-values", "POST {route}");
             if self.ask(credential, "GET", &targets[0]).await.status == closed {
                 continue;
             }
@@ -358,6 +359,13 @@ async fn a_hidden_id_is_answered_like_an_unknown_one() {
         }
     }
     assert!(compared > 500, "{compared}");
+    for (class, said) in
+        [("stone", "assets"), ("secret", "has no class"), ("pearl", "has no class")]
+    {
+        let body = json!({"class": class, "field": "serial", "values": ["S-1"]}).to_string();
+        let reply = registry.world.post("/api/v2/unique-values", body).await;
+        assert!(reply.text.contains(said), "{class}: {}", reply.text);
+    }
 }
 
 #[tokio::test]

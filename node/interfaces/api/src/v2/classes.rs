@@ -154,14 +154,15 @@ fn read_class_of_asset(
     Err(error.unwrap_or_else(|| ApiError::missing("class of the asset", asset, as_of)))
 }
 
-/// Reads a version of a class, by default the current one. `None` if there is none, also for an invalid name.
+/// Reads a version of a class, by default the current one. `None` if none is readable, also for an invalid name.
 pub(super) async fn read_class(
     api: &Api,
     name: &str,
     version: Option<u32>,
     height: Height,
 ) -> Result<Option<ClassVersion>, ApiError> {
-    let Some(name) = parse_class_name(name) else { return Ok(None) };
+    let name = parse_class_name(name).filter(|name| Readable::current().shows_class(name));
+    let Some(name) = name else { return Ok(None) };
     api.read_blocking(move |query| Ok(query.class(&name, version, height)?)).await
 }
 

@@ -76,15 +76,15 @@ fn timed_rows(
     client.check_asset(&id)?;
     Caveats::note_stops(client, &id);
     let decimals = Scales::on(client)?.of_asset(&id)?;
-    let before = arguments.since.map_or(Ok(0), |time| time.height_before(client))?;
-    let last = arguments.until.map_or(Ok(u64::MAX), |time| time.height_until(client))?;
-    let height = move |item: &cairn_client::Result<Item>| {
-        item.as_ref().ok().and_then(|it| json_of(it)["height"].as_u64())
+    let start_ms = arguments.since.map_or(0, Moment::start_ms);
+    let end_ms = arguments.until.map_or(u64::MAX, Moment::end_ms);
+    let time = move |item: &cairn_client::Result<Item>| {
+        item.as_ref().ok().and_then(|it| json_of(it)["time_ms"].as_u64())
     };
     let links = LazyCell::new(move || client.link_names());
     let pages = client.library().pages(&format!("/api/v2/assets/{id}/history"), Query::new());
-    let items = pages.items().take_while(move |it| height(it).is_none_or(|at| at <= last));
-    Ok(items.filter(move |it| height(it).is_none_or(|at| at > before)).map(move |item| {
+    let items = pages.items().take_while(move |it| time(it).is_none_or(|ms| ms < end_ms));
+    Ok(items.filter(move |it| time(it).is_none_or(|ms| ms >= start_ms)).map(move |item| {
         let mut item = item.map_err(failure)?;
         mark_item(&mut item, decimals);
         let mut row = Row::raw(&item, |it| lines_naming(it, &|chain| links.get(chain).cloned()));
