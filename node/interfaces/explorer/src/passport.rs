@@ -115,7 +115,7 @@ pub(super) fn verdict(
     };
     Ok(html! {
         @match (status, endorsement.sentence()) {
-            (AssetStatus::Retired, _) if state.retired => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
+            _ if state.retired => p.notice { b { "Retired." } " Nothing of this asset is in circulation." },
             (AssetStatus::InForce | AssetStatus::Unchecked, _) if state.moved_away => p.notice {
                 b { "Not here." } " No share of this asset is on this ledger now. Its provenance says where they went."
             },
