@@ -34,7 +34,8 @@ const [clerk, auditor, insurer, outsider] = ['Clerk', 'Auditor', 'Assessor', 'Ou
   return made
 })
 by('Clerk', `class create file --records --authority ${clerk} --authority-may freeze`)
-by('Clerk', `class create gem --authority ${clerk} --authority-may freeze`)
+// Only the assets of a class for which somebody vouches are green.
+by('session/members/validator-0', `class create gem --issuer ${clerk} --authority ${clerk} --authority-may freeze`)
 const record = (name, ...rest) => create('Clerk', { name, note: 'old', fee: 'Secret fee' }, '--class', 'file', ...rest)
 const revisionOf = async (id) => (await read(`records/${id}`)).revision
 
