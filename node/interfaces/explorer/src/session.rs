@@ -81,8 +81,7 @@ pub(super) async fn page(State(api): ApiState) -> Response {
     let content = html! {
         h1 { "Sign in" }
         @if let Some(person) = signed_in() { p { "You are signed in as " code { (person) } "." } }
-        (form(false))
-        (sign_out())
+        @if signed_in().is_some() { (sign_out()) (form(false)) } @else { (form(false)) (sign_out()) }
     };
     respond(&api, Ok(Page::new("Sign in", api.query.height(), content)))
 }

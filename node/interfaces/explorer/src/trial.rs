@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState,
-    pages::{ApiError, QueryParameters, signed_in},
+    pages::{ApiError, QueryParameters},
     reads::catalog::class_at,
 };
 use maud::{Markup, html};
@@ -42,7 +42,7 @@ fn content(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
         p {
             "Make a key, create an asset and transfer it. The private key stays in this browser, which signs "
             "exactly what is shown here."
-            @if signed_in().is_some() { " Signing out deletes the keys that this page has made, so download them." }
+            " If you sign out, the keys that this page has made are deleted, so download them."
         }
         noscript { p.warning { "Signing needs JavaScript. All other pages work without it." } }
         script type="module" src="/explorer/files/try.js" {}
