@@ -10,6 +10,11 @@ crds:
 references:
 	UPDATE_GOLDENFILES=1 $(TEST) --test docs
 
+# Writes docs/reference/routes, with what a real gateway answers to the examples.
+.PHONY: routes
+routes: debug-programs
+	UPDATE_GOLDENFILES=1 e2e/suites/gateway/run.sh $(DEBUG_CAIRN) test_reference
+
 # Writes docs/reference/metrics.md, dashboards, rules.
 .PHONY: dashboards
 dashboards:

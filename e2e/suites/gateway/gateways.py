@@ -252,10 +252,9 @@ def schema_of(method: str, path: str, status: int) -> Json:
 
 
 def operation_of(method: str, path: str) -> Json:
-    segments = f"/v1/{path}".partition("?")[0].split("/")
-    for template, operations in OPENAPI["paths"].items():
-        wanted = template.split("/")
-        if len(wanted) == len(segments) and all(a == b or "{" in a for a, b in zip(wanted, segments, strict=True)):
+    """An asset in a path can be `CLASS/VALUE`, so the longest template is tried first."""
+    for template, operations in sorted(OPENAPI["paths"].items(), key=lambda it: -len(it[0])):
+        if re.fullmatch(re.sub("{.*}", "[^/]*(/[^/]*)?", template), f"/v1/{path}".partition("?")[0]):
             return operations.get(method.lower())
     return None
 

@@ -4,6 +4,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
+    grants::Action,
     routes::{self, Route},
     schema::{Field, Kind, answers::PROBLEM, members},
 };
@@ -50,7 +51,11 @@ impl Components {
             description,
         };
         if route.is_conditional() {
-            let field = header("If-Match", true, "The `ETag` of the revision that is replaced");
+            let field = header(
+                "If-Match",
+                true,
+                "A header with the `ETag` of the revision that you replace",
+            );
             parameters.push(self.parameter(&field, "header"));
         }
         if route.is_write() && !route.takes_events() {
@@ -66,6 +71,8 @@ impl Components {
         let problem = self.schema(Kind::Object(&PROBLEM));
         let needs = if route.is_list() {
             "Each write needs the action of its route.".to_owned()
+        } else if route.action == Action::AnyWrite {
+            "Needs any action that writes.".to_owned()
         } else {
             format!("Needs the action `{}`.", route.action.name())
         };
@@ -162,10 +169,8 @@ impl Components {
         let mut object = json!({"type": "object"});
         for field in fields {
             let mut schema = self.schema(field.kind);
-            // A reference has no siblings in OpenAPI 3.0.
-            if schema.get("$ref").is_none() {
-                schema["description"] = field.description.into();
-            }
+            // Beside a reference, tools for OpenAPI 3.0 ignore it. The manual shows it.
+            schema["description"] = field.description.into();
             object["properties"][field.name] = schema;
         }
         object["required"] = fields.iter().filter(|it| it.is_required).map(|it| it.name).collect();

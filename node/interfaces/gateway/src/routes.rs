@@ -222,16 +222,4 @@ mod tests {
             assert_eq!(fields.iter().any(signs), route.is_write(), "{}", route.label);
         }
     }
-
-    #[test]
-    fn the_reference_lists_every_route_with_its_action() {
-        let page = include_str!("../../../../docs/reference/gateway.md");
-        for route @ Route { method, path, action, .. } in all() {
-            let action = format!("`{}`", action.name());
-            let action = if route.is_list() { "of each write" } else { &action };
-            let key = if route.moves_shares { " \\*" } else { "" };
-            let row = format!("| `{method} {path}`{key} | {action} |");
-            assert!(page.contains(&row), "{row}");
-        }
-    }
 }

@@ -22,19 +22,22 @@ pub(super) static ROUTES: &[Route] = &[
         handler: Direct(accounts::statement), ..GET },
 ];
 
-const PREFIX: Field =
-    optional("prefix", Text, "Only names that begin with it, such as `customers:`");
+const PREFIX: Field = optional(
+    "prefix",
+    Text,
+    "Only the accounts whose names begin with this text, such as `customers:`",
+);
 
 const ACCOUNTS_OF_PAGE: Field = optional(
     "limit",
     Integer(1000),
-    "The most accounts of a page; add up the pages. Without it, one answer has up to 10,000 accounts",
+    "How many accounts a page adds up at most; you then add up the pages. Without a limit, one answer has up to 10,000 accounts",
 );
 
 pub(super) const ERASED_NAMES: Field = optional(
     "erased_names",
     NUMBER,
-    "How many names were erased without `erase-name`, or by an earlier release. The answer lacks those accounts, unless they were opened again",
+    "How many names were erased in another way than by `erase-name`. The answer lacks those accounts, unless they were opened again",
 );
 
 const FINAL_UNTIL: Field = Field {
@@ -45,30 +48,30 @@ const FINAL_UNTIL: Field = Field {
 const EXPIRED_HOLDS: Field = optional(
     "expired_holds",
     Amount,
-    "The part of `amount` that is in expired holds. A statement has it once a payment or a cancellation has taken it back",
+    "The part of `amount` that is in expired holds. A statement shows this part only once a payment or a cancellation has taken it back",
 );
 
 #[rustfmt::skip]
 const NEW_NAMES: Schema = Schema {
     name: "NewNames",
     fields: &[
-        required("names", List(&Name(Signer)), "Up to 100 accounts"),
-        optional("complete", Boolean, "After `ACCOUNTS_UNCONFIRMED`: with these, all accounts are opened again. It needs a grant for all accounts"),
+        required("names", List(&Name(Signer)), "The names of up to 100 accounts"),
+        optional("complete", Boolean, "After the error `ACCOUNTS_UNCONFIRMED`, confirms that with this request you have opened all accounts again. The grant must have all accounts"),
     ],
 };
 
 #[rustfmt::skip]
 const NAME_ERASURE: Schema = Schema { name: "NameErasure", fields: &[
-    optional("leave_shares", Boolean, "Erase it although the account has shares. Sums keep them, but only the name can spend them"),
+    optional("leave_shares", Boolean, "Erases the name although the account owns something. Sums keep that amount, but you need the name to spend it"),
 ]};
 
 #[rustfmt::skip]
 const SUM: Schema = Schema { name: "BalanceSum", fields: &[
     ASSET_ID,
-    required("amount",   Amount, "What the accounts own, without open holds and joint outputs"),
+    required("amount",   Amount, "What the accounts own, without open holds and without what they own jointly with others"),
     EXPIRED_HOLDS,
-    optional("held",     Amount, "What they have put into holds that have neither ended nor expired"),
-    optional("incoming", Amount, "What such holds have for them"),
+    optional("held",     Amount, "What the accounts have put into holds that have neither ended nor expired"),
+    optional("incoming", Amount, "What others have put into open holds for the accounts"),
 ]};
 
 #[rustfmt::skip]
@@ -76,16 +79,16 @@ const SUMS: Schema = Schema { name: "BalanceSums", fields: &[
     items(List(&Object(&SUM))),
     required("accounts", NUMBER, "How many accounts were added up"),
     ERASED_NAMES,
-    optional("height",   NUMBER, "The block at which all pages are true; left out with `until`, and on shards"),
+    optional("height",   NUMBER, "The block at which the sums of all pages are true; left out with `until`, and on shards"),
     NEXT,
 ]};
 
 #[rustfmt::skip]
 const ADDRESS: Schema = Schema { name: "Account", fields: &[
-    required("name",       Text, "Its name, which only this gateway knows"),
+    required("name",       Text, "The name of the account, which only this gateway knows"),
     required("address",    Text, "The address to which other parties pay"),
-    required("public_key", Text, "The same as the ledger writes it"),
-    optional("unlisted",   Boolean, "True if its name is not kept, so that no list or sum has it until POST /v1/accounts"),
+    required("public_key", Text, "The address without its checksum, as transactions have it"),
+    optional("unlisted",   Boolean, "True if the account is not opened. No list or sum has the account until you open it"),
 ]};
 
 #[rustfmt::skip]
@@ -93,24 +96,24 @@ const BALANCE: Schema = Schema { name: "Balance", fields: &[
     ASSET_ID,
     required("amount",   Amount,  "What the account owns alone, without open holds"),
     EXPIRED_HOLDS,
-    optional("held",     Amount,  "What it has put into holds that have neither ended nor expired"),
-    optional("incoming", Amount,  "What such holds have for it"),
-    optional("joint",    Amount,  "What it owns together with others"),
+    optional("held",     Amount,  "What the account has put into holds that have neither ended nor expired"),
+    optional("incoming", Amount,  "What others have put into open holds for the account"),
+    optional("joint",    Amount,  "What the account owns together with others"),
     optional("frozen",   Boolean, "True if the authority has frozen the asset or the account"),
     EXPIRED,
-    Field { is_required: false, description: "The status of the shares; left out if they are in force", ..STATUS },
+    Field { is_required: false, description: "The status of the asset; left out if it is `in_force`", ..STATUS },
 ]};
 
 #[rustfmt::skip]
 const STATEMENT_ENTRY: Schema = Schema { name: "StatementEntry", fields: &[
     TRANSACTION_ID, ASSET_ID, HEIGHT, TIME,
-    required("kind",           Text,   "What it means for the account"),
+    required("kind",           Text,   "What the transaction means for the account, such as `sent` or `received`"),
     required("amount",         Amount, "The change of the balance; negative for a payment"),
-    required("balance",        Amount, "The balance after it"),
+    required("balance",        Amount, "The balance after the transaction"),
     required("counterparties", TEXTS,  "Up to 16 addresses on the other side"),
-    optional("more_counterparties", Boolean, "True if it has more than those"),
-    optional("counterparty_accounts", List(&Object(&ADDRESS)), "Those of them that are own accounts, if a grant names them"),
-    optional("refund_of", Id, "The payment that it pays back. Only a real refund has it"),
+    optional("more_counterparties", Boolean, "True if the transaction has more than 16 counterparties"),
+    optional("counterparty_accounts", List(&Object(&ADDRESS)), "The counterparties that are accounts of this gateway, as far as the caller's grants name them"),
+    optional("refund_of", Id, "The payment that this refund pays back. No other transaction has this field"),
     SHOWN_METADATA, ERASED,
     holds::OF_HOLD, holds::HOLD_ENDING, holds::CAPTURED,
 ]};
@@ -124,6 +127,6 @@ const BALANCE_PAGE: Schema =
 #[rustfmt::skip]
 const STATEMENT_PAGE: Schema = Schema { name: "StatementPage", fields: &[
     items(List(&Object(&STATEMENT_ENTRY))),
-    optional("final", Boolean, "With `until`: false if the period can still get movements. That of the first page counts"),
+    optional("final", Boolean, "With `until`: false if the period can still get movements. The value on the first page holds for all pages"),
     NEXT,
 ]};

@@ -18,19 +18,22 @@ pub(super) static ROUTES: &[Route] = &[
         parameters: &[ACCOUNT, AS, LIMIT, CURSOR], answer: Object(&ALLOWANCE_PAGE), handler: Direct(allowances::list), ..GET },
 ];
 
-const OWNER: Field = required("owner", Name(Signer), "The account that owns the shares");
-const ALLOWANCE_ID: Field = required("id", Id, "The allowance");
-const AS: Field =
-    optional("as", Word("AllowanceParty", &["owner", "spender"]), "By default `owner`");
+const OWNER: Field = required("owner", Name(Signer), "The account that owns the asset");
+const ALLOWANCE_ID: Field = required("id", Id, "The id of the allowance");
+const AS: Field = optional(
+    "as",
+    Word("AllowanceParty", &["owner", "spender"]),
+    "Whether to list the allowances that the account has given as `owner`, which is the default, or has got as `spender`",
+);
 
 #[rustfmt::skip]
 const ALLOWANCE: Schema = Schema { name: "AllowanceRequest", fields: &[
     OWNER, ASSET,
     required("amount",          Amount,             "The most that all transfers together may take"),
-    required("until",           Time,               "Its end"),
-    optional("spender",         Name(Recipient),    "The account that may transfer the shares"),
-    optional("spender_address", Address(Recipient), "In place of `spender`: another party"),
-    not_null("price",           Object(&PRICE),     "What the owner gets for the whole `amount`. A transfer pays its part, rounded up"),
+    required("until",           Time,               "The time at which the allowance ends"),
+    optional("spender",         Name(Recipient),    "The account that may transfer the asset"),
+    optional("spender_address", Address(Recipient), "In place of `spender`: the address of another party"),
+    not_null("price",           Object(&PRICE),     "What the owner gets for the whole `amount`. A transfer of a part pays that part of the price, rounded up"),
     METADATA, SEAL_FIELDS,
 ]};
 
@@ -40,10 +43,10 @@ const REVOCATION: Schema = Schema { name: "AllowanceRevocation", fields: &[OWNER
 
 #[rustfmt::skip]
 const USE: Schema = Schema { name: "AllowanceUse", fields: &[
-    required("by",         Name(Signer), "The spender. The idempotency key belongs to it"),
+    required("by",         Name(Signer), "The spender's account, to which the idempotency key belongs"),
     AMOUNT, TO, TO_ADDRESS,
     optional("payer",      Name(Signer),        "The account that pays the price; by default `by`"),
-    optional("commission", Object(&COMMISSION), "What `payer` pays `by` in addition, in the asset of the price"),
+    optional("commission", Object(&COMMISSION), "What the payer pays the spender on top of the price, in the same asset"),
     METADATA,
 ]};
 
@@ -66,11 +69,11 @@ const SHOWN: Schema = Schema { name: "Allowance", fields: &[
     optional("spender",         Text,   "The name of the spender, if it is an own account"),
     required("spender_address", Text,   "Its address"),
     required("amount",          Amount, "The most that all transfers together may take"),
-    required("used",            Amount, "What they have taken"),
+    required("used",            Amount, "What the spender has transferred so far"),
     required("left",            Amount, "What the spender may still transfer. The owner may have less"),
-    required("until",           Time,   "Its end"),
+    required("until",           Time,   "The time at which the allowance ends"),
     optional("price",           Object(&SHOWN_PRICE), "What the owner gets for the whole `amount`"),
-    required("status",          Word("AllowanceStatus", &["in_force", "used_up", "revoked", "key_replaced", "expired"]), "Whether it can be used"),
+    required("status",          Word("AllowanceStatus", &["in_force", "used_up", "revoked", "key_replaced", "expired"]), "Only an allowance that is `in_force` can be used"),
 ]};
 
 const SHOWN_PRICE: Schema = Schema { name: "AllowancePrice", fields: &[ASSET_ID, AMOUNT] };

@@ -30,18 +30,19 @@ const COSIGNERS: Field =
 
 const REASON: Field = required("reason", Text, "The reason, which is published");
 
-const TAKEN_FROM: Field = optional("from", Name(Holder), "The account that loses the shares");
+const TAKEN_FROM: Field = optional("from", Name(Holder), "The account that loses the amount");
 
-const TAKEN_FROM_ADDRESS: Field = optional("from_address", Address(Holder), "In place of `from`");
+const TAKEN_FROM_ADDRESS: Field =
+    optional("from_address", Address(Holder), "In place of `from`: the address of another party");
 
 #[rustfmt::skip]
 const FREEZE: Schema = Schema { name: "FreezeRequest", fields: &[
     AUTHORITY, COSIGNERS, REASON,
-    optional("asset",           WholeAsset,      "An asset, whoever owns it"),
-    optional("descendants",     Boolean,         "With `asset`: also all that was made from it, which is a recall or its end"),
-    optional("class",           ClassName,       "In place of `asset`: all that one owner has of this class"),
-    optional("account",         Name(Holder),    "With `class`: that owner"),
-    optional("account_address", Address(Holder), "In place of `account`"),
+    optional("asset",           WholeAsset,      "The asset that the act is about, whoever owns it"),
+    optional("descendants",     Boolean,         "With `asset`: the act is also about everything that was made from the asset. That is a recall, or the end of a recall"),
+    optional("class",           ClassName,       "In place of `asset`: the act is about everything that one owner has of this class"),
+    optional("account",         Name(Holder),    "With `class`: the owner's account"),
+    optional("account_address", Address(Holder), "In place of `account`: the address of another party"),
 ]};
 
 const REASSIGN: Schema = Schema {
@@ -66,14 +67,14 @@ const WITHDRAW: Schema = Schema {
 
 #[rustfmt::skip]
 const FREEZE_STATE: Schema = Schema { name: "FreezeState", fields: &[
-    required("frozen",         Boolean, "The state that was asked for"),
-    optional("transaction_id", Id,      "Left out if that was the state already"),
-    optional("height",         NUMBER,  "The block that has committed it"),
-    optional("frozen_descendants", List(&Id), "With `descendants`: the assets made from it that are frozen now"),
-    optional("changed_descendants", NUMBER, "With `descendants`: how many freezes of them, or ends, this request has committed"),
-    optional("unreached_unknown", Boolean, "True if what was made from it could not be read"),
-    optional("unreached",      List(&Id), "After a freeze: assets made from it that their owners can still sell. After an end without `descendants`: those that its recall keeps frozen. Without `descendants`, up to 100"),
-    optional("more_unreached", Boolean, "True if there are more than those"),
+    required("frozen",         Boolean, "True after a freeze, and false after its end"),
+    optional("transaction_id", Id,      "The transaction of the act; left out if nothing had to change"),
+    optional("height",         NUMBER,  "The block that has committed the transaction"),
+    optional("frozen_descendants", List(&Id), "With `descendants`: the parts of the asset that are frozen now"),
+    optional("changed_descendants", NUMBER, "With `descendants`: how many parts this request has frozen or released"),
+    optional("unreached_unknown", Boolean, "True if the gateway could not read what was made from the asset, so that `unreached` is unknown"),
+    optional("unreached",      List(&Id), "After a freeze: the parts of the asset that their owners can still sell. After the end of a freeze without `descendants`: the parts that its recall keeps frozen. Without `descendants`, the list has at most 100 parts"),
+    optional("more_unreached", Boolean, "True if `unreached` is cut"),
     PRUNED,
 ]};
 

@@ -29,7 +29,7 @@ pub(super) static ROUTES: &[Route] = &[
 const CREATE: Schema = Schema { name: "CreateRequest", fields: &[
     ISSUER, DATA,
     optional("amount", Amount,    "The amount, in the decimals of the class; by default 1"),
-    not_null("class",  ClassName, "The class. Without one, no more can be issued"),
+    not_null("class",  ClassName, "The class of the asset. Without a class, no more of the asset can ever be issued"),
     TO, TO_ADDRESS, METADATA, SEAL_FIELDS, TO_JOINT, FILES,
 ]};
 
@@ -41,9 +41,9 @@ const ISSUE: Schema = Schema {
 #[rustfmt::skip]
 const ATTEST: Schema = Schema { name: "AttestRequest", fields: &[
     ISSUER,
-    optional("about_asset",   Asset,              "The asset that it is about: its id, or `CLASS/VALUE`"),
+    optional("about_asset",   Asset,              "The asset that the attestation is about: its id, or `CLASS/VALUE`"),
     optional("about",         Name(Recipient),    "In place of `about_asset`: an account"),
-    optional("about_address", Address(Recipient), "In place of `about_asset`: another party"),
+    optional("about_address", Address(Recipient), "In place of `about_asset`: the address of another party"),
     DATA,
     not_null("class",         ClassName,          "The class of the attestation"),
     METADATA, SEAL_FIELDS, FILES,

@@ -25,10 +25,10 @@ pub(super) static ROUTES: &[Route] = &[
 
 #[rustfmt::skip]
 const REVERSAL: Schema = Schema { name: "ReversalRequest", fields: &[
-    required("transaction_id", Id,              "The transfer, or the capture of a hold"),
-    required("by",             Name(Signer),    "Its receiver, which pays back"),
-    optional("amount",         Amount,          "By default `everything` that is left to pay back. `null` is refused"),
-    optional("to",             Name(Recipient), "Its payer, if the gateway does not keep that name"),
+    required("transaction_id", Id,              "The payment to refund: a transfer, or the capture of a hold"),
+    required("by",             Name(Signer),    "The account that has received the payment, and now pays back"),
+    optional("amount",         Amount,          "The amount to pay back; by default `everything` that is left of the payment"),
+    optional("to",             Name(Recipient), "The account that has paid. You need to give it only if that account is not opened"),
     optional("cosigners",      List(&Name(Signer)), "Further accounts that sign: the payer, if the class has `receivers: \"signing\"`"),
     METADATA,
 ]};
@@ -36,43 +36,46 @@ const REVERSAL: Schema = Schema { name: "ReversalRequest", fields: &[
 #[rustfmt::skip]
 const HOLD: Schema = Schema { name: "HoldRequest", fields: &[
     ASSET, PAYER, TO, TO_ADDRESS, AMOUNT,
-    required("until", Time, "Before it, the receiver can capture or cancel. From then on, the payer can cancel"),
+    required("until", Time, "The deadline. Before the deadline, the receiver can capture or cancel the hold. From then on, the payer can cancel it"),
     METADATA, SEAL_FIELDS,
 ]};
 
 #[rustfmt::skip]
 const CAPTURE: Schema = Schema { name: "CaptureRequest", fields: &[
-    required("by",     Name(Signer), "The receiver"),
-    optional("amount", Amount,       "By default `everything`. The rest returns to the payer. `null` is refused"),
+    required("by",     Name(Signer), "The receiver of the hold"),
+    optional("amount", Amount,       "The amount to take; by default `everything`. The rest returns to the payer"),
     METADATA, SEAL_FIELDS,
 ]};
 
 #[rustfmt::skip]
 const CANCEL: Schema = Schema { name: "CancelRequest", fields: &[
-    required("by", Name(Signer), "The receiver before the hold's `until`. From then on the payer, or the receiver if the grant has both"),
+    required("by", Name(Signer), "The account that cancels. Before the deadline it is the receiver. From then on it is the payer, or the receiver if the grant has both accounts"),
     METADATA, SEAL_FIELDS,
 ]};
 
-const PARTY: Field =
-    optional("account", Name(Holder), "A party, if the gateway does not keep its name");
-const HOLD_ID: Field = required("id", Id, "The transaction that has made it");
-const HELD: Field = required("amount", Amount, "What was set aside");
-const PAYER_NAME: Field = optional(
-    "from",
-    Text,
-    "The name of the payer, if it is an account that the credential may know",
+const PARTY: Field = optional(
+    "account",
+    Name(Holder),
+    "The payer or the receiver. You need to give it only if that account is not opened",
 );
-const RECEIVER_NAME: Field = optional("to", Text, "The same for the receiver");
-const PAYER_ADDRESS: Field = required("from_address", Text, "The payer");
-const RECEIVER_ADDRESS: Field = required("to_address", Text, "The receiver");
-const DEADLINE: Field = required("until", Time, "Its deadline");
+const HOLD_ID: Field =
+    required("id", Id, "The id of the hold, which is the id of the transaction that has made it");
+const HELD: Field = required("amount", Amount, "What was set aside");
+const PAYER_NAME: Field =
+    optional("from", Text, "The name of the payer, if the caller's grants name that account");
+const RECEIVER_NAME: Field =
+    optional("to", Text, "The name of the receiver, if the caller's grants name that account");
+const PAYER_ADDRESS: Field = required("from_address", Text, "The address of the payer");
+const RECEIVER_ADDRESS: Field = required("to_address", Text, "The address of the receiver");
+const DEADLINE: Field = required("until", Time, "The deadline");
 
 /// The fields of a statement's line.
-pub(super) const OF_HOLD: Field = optional("hold_id", Id, "The hold that it begins or ends");
+pub(super) const OF_HOLD: Field =
+    optional("hold_id", Id, "The hold that the transaction begins or ends");
 pub(super) const HOLD_ENDING: Field = optional(
     "hold_state",
     Text,
-    "How it ends the hold: `captured`, `cancelled`, `returned` or `taken`",
+    "How the transaction ends the hold: `captured`, `cancelled`, `returned` or `taken`",
 );
 pub(super) const CAPTURED: Field =
     optional("captured", Amount, "What the receiver has taken of the hold");
@@ -89,7 +92,7 @@ const OPEN_HOLD: Schema = Schema { name: "Hold", fields: &[
 const HOLD_REPORT: Schema = Schema { name: "HoldReport", fields: &[
     HOLD_ID, ASSET_ID, HELD, PAYER_NAME, RECEIVER_NAME, PAYER_ADDRESS, RECEIVER_ADDRESS, DEADLINE,
     required("state",    Text, "`open`, `expired`, `captured`, `cancelled`, `returned` to the payer after its `until`, or `taken` by the authority"),
-    optional("ended_by", Id,   "The transaction that has ended it"),
+    optional("ended_by", Id,   "The transaction that has ended the hold"),
     CAPTURED, SHOWN_METADATA, ERASED,
 ]};
 

@@ -12,11 +12,11 @@ pub(super) static ROUTES: &[Route] = &[
 
 #[rustfmt::skip]
 const CLOSE_KEY: Schema = Schema { name: "CloseKeyRequest", fields: &[
-    required("key", Text, "The `Idempotency-Key` of a write that this account pays or signs first"),
+    required("key", Text, "The idempotency key of a write in which this account is the payer, or the first signer"),
 ]};
 
 #[rustfmt::skip]
 const FINAL_KEY: Schema = Schema { name: "FinalKey", fields: &[
     required("closed",       Boolean,              "True if nothing was written under the key, and nothing ever will be"),
-    optional("transactions", List(&Object(&WRITTEN)), "Otherwise the transactions of the write, in order"),
+    optional("transactions", List(&Object(&WRITTEN)), "If `closed` is false: the transactions of the write, in order"),
 ]};

@@ -17,15 +17,15 @@ const LIST: Schema = Schema { name: "WritesRequest", fields: &[
 
 #[rustfmt::skip]
 const RESULT: Schema = Schema { name: "WriteResult", fields: &[
-    required("status",   NUMBER,           "The HTTP status that its route gives"),
-    optional("result",   FreeForm,         "With the status 200, the answer of its route"),
-    optional("problem",  Object(&PROBLEM), "With any other status, why it has failed"),
-    optional("replayed", Boolean,          "True if an earlier request has made it"),
-    optional("etag",     Text,             "The `ETag` of the record that it has written"),
+    required("status",   NUMBER,           "The HTTP status that the write's own route would give"),
+    optional("result",   FreeForm,         "With the status 200: the answer of the write's own route"),
+    optional("problem",  Object(&PROBLEM), "With any other status: why the write has failed"),
+    optional("replayed", Boolean,          "True if an earlier request has made this write"),
+    optional("etag",     Text,             "For a write of a record: the new `ETag`"),
 ]};
 
 #[rustfmt::skip]
 const RESULTS: Schema = Schema { name: "WriteResults", fields: &[
     required("failed", NUMBER,                 "The number of writes whose status is not 200. Unless it is 0, the list has the status 207"),
-    required("items",  List(&Object(&RESULT)), "One for each write, in order"),
+    required("items",  List(&Object(&RESULT)), "One result for each write, in order"),
 ]};

@@ -25,16 +25,20 @@ const COUNTERPARTY_ADDRESS: Field =
     optional("counterparty_address", Text, "Only movements with this address on the other side");
 const REFERENCE: Field =
     optional("reference", Text, "Only movements with exactly this `reference`");
-const PLACE: Field = optional("cursor", Text, "`cursor` or `next` of an earlier page, or `now`");
+const PLACE: Field = optional(
+    "cursor",
+    Text,
+    "Where to go on: the `cursor` or `next` of an earlier page, or `now` to skip the past",
+);
 const SELECTION: Field = optional(
     "selection",
     Text,
-    "After `SELECTION_CHANGED`, the value that it names: goes on with the present accounts and filters",
+    "The value that the error `SELECTION_CHANGED` names. With it, the cursor goes on with the present accounts and filters",
 );
 const REWIND: Field = optional(
     "rewind",
     Word("Rewind", &["true"]),
-    "After `LEDGER_RESTORED`, goes on from the last block that the ledger has kept",
+    "After the error `LEDGER_RESTORED`, moves the cursor back to the last block that the ledger has kept",
 );
 
 const COUNTERPARTIES: Field = required(
@@ -52,19 +56,19 @@ const COUNTERPARTY_SHOWN: Schema = Schema { name: "Counterparty", fields: &[
 
 #[rustfmt::skip]
 const MOVEMENT: Schema = Schema { name: "Movement", fields: &[
-    required("id",        Text,   "The same at every replica, and in every delivery"),
+    required("id",        Text,   "The id of the movement, which is the same at every replica and in every delivery"),
     TIME,
-    optional("account",   Text,   "The name of the account, unless that is erased"),
+    optional("account",   Text,   "The name of the account, unless that name is erased"),
     optional("account_address", Text, "Its address, in place of an erased name"),
-    required("kind",      Text,   "What it means for the account, as in a statement"),
+    required("kind",      Text,   "What the transaction means for the account, such as `sent` or `received`. An act of an authority is `reassigned` or `withdrawn`"),
     required("amount",    Amount, "The change of what the account owns alone; negative for a payment"),
-    optional("held",      Amount, "The change of what it has put into holds"),
-    optional("incoming",  Amount, "The change of what holds have for it"),
-    optional("joint",     Amount, "The change of what it owns together with others"),
+    optional("held",      Amount, "The change of what the account has put into holds"),
+    optional("incoming",  Amount, "The change of what others have put into holds for the account"),
+    optional("joint",     Amount, "The change of what the account owns together with others"),
     ASSET_ID, COUNTERPARTIES, TRANSACTION_ID, HEIGHT, SHARD,
-    optional("refund_of", Id,     "The payment that it pays back. Only a real refund has it"),
-    optional("hold_id",   Id,     "The hold that it begins or ends"),
-    optional("reference", Text,   "`metadata.reference`, or else that of the hold that it ends or the payment that it pays back, unless it is sealed against this credential"),
+    optional("refund_of", Id,     "The payment that this refund pays back. No other transaction has this field"),
+    optional("hold_id",   Id,     "The hold that the transaction begins or ends"),
+    optional("reference", Text,   "The transaction's `metadata.reference`. Without one, the end of a hold has the hold's reference, and a refund has its payment's. Left out if the reference is sealed and the caller cannot open it"),
     SHOWN_METADATA, ERASED,
 ]};
 
@@ -77,7 +81,7 @@ const RESTORED: Schema = Schema { name: "Restored", fields: &[
 #[rustfmt::skip]
 const PAGE: Schema = Schema { name: "MovementPage", fields: &[
     items(List(&Object(&MOVEMENT))), NEXT, ERASED_NAMES,
-    required("cursor",   Text,    "The place after this page. Keep it, and ask with it later for new movements"),
+    required("cursor",   Text,    "The place after this page. Keep this cursor, and ask with it later for new movements"),
     optional("final",    Boolean, "With `until`: false while the period can still get further movements"),
     optional("unseen",   Boolean, "With `reference`: true if the period has sealed references that this credential may be unable to open"),
     optional("restored", List(&Object(&RESTORED)), "With `rewind`: where the cursor has gone back"),

@@ -19,8 +19,8 @@ const OFFER_TEXT: Field = required("offer", Text, "The field `offer` of an answe
 
 #[rustfmt::skip]
 const MAKE: Schema = Schema { name: "OfferRequest", fields: &[
-    required("writes", Writes,              "The maker's side, as in an atomic list"),
-    required("asks",   List(&Object(&ASK)), "The transfers that other parties are asked to sign. Those with the same `from_address` and `asset` become one transaction"),
+    required("writes", Writes,              "Your own side of the deal, as in an atomic list"),
+    required("asks",   List(&Object(&ASK)), "The transfers that other parties are asked to sign. Transfers with the same `from_address` and `asset` become one transaction"),
     required("until",  Time,                "The deadline, at most 30 days ahead"),
 ]};
 
@@ -34,26 +34,26 @@ const ASK: Schema = Schema { name: "AskedTransfer", fields: &[
 #[rustfmt::skip]
 const REVIEW: Schema = Schema { name: "ReviewRequest", fields: &[
     OFFER_TEXT,
-    optional("accounts", NAMES, "Accounts to show by name, if the gateway keeps no names"),
+    optional("accounts", NAMES, "Accounts that are not opened, and that the answer shall show by name too"),
 ]};
 
 #[rustfmt::skip]
 const COUNTERSIGN: Schema = Schema { name: "CountersignRequest", fields: &[
     OFFER_TEXT,
-    required("accounts", List(&Object(&AGREEMENT)), "The accounts that sign or are paid, and all that the offer may do with them"),
+    required("accounts", List(&Object(&AGREEMENT)), "Your accounts that sign or are paid, each with all that the offer may do with it"),
 ]};
 
 #[rustfmt::skip]
 const AGREEMENT: Schema = Schema { name: "Agreement", fields: &[
     required("account", Name(Signer),          "The account"),
-    optional("gives",   List(&Object(&GIVEN)), "All that it pays, with one element for each asset"),
-    optional("gets",    List(&Object(&GOT)),   "All that it is paid, with one element for each asset"),
+    optional("gives",   List(&Object(&GIVEN)), "All that the account pays, with one element for each asset"),
+    optional("gets",    List(&Object(&GOT)),   "All that the account is paid, with one element for each asset"),
 ]};
 
 #[rustfmt::skip]
 const GIVEN: Schema = Schema { name: "AgreedPayment", fields: &[
     ASSET, AMOUNT,
-    optional("to",       Name(Recipient), "The only account that receives it; by default anybody may"),
+    optional("to",       Name(Recipient), "The only account that may receive the amount; by default anybody may"),
     TO_ADDRESS,
     optional("metadata", FreeForm,        "The metadata that the account signs, as the review shows it; by default none"),
 ]};
@@ -67,13 +67,13 @@ const GOT: Schema = Schema { name: "AgreedReceipt", fields: &[
 #[rustfmt::skip]
 const OFFER: Schema = Schema { name: "Offer", fields: &[
     required("state",             Text,                   "`open`, `committed`, `expired`, `stale` (a party has spent shares that it needs) or `withdrawn` (its key is closed or used)"),
-    optional("items",             List(&Object(&WRITTEN)), "Its transactions, once it is committed. A repeated `POST /v1/offers` then has only those of `writes`, and no further field"),
-    optional("offer",             Text,                   "While it is open: the text for the next party, which is also a file for `cairn swap` and `cairn group`"),
+    optional("items",             List(&Object(&WRITTEN)), "Once the offer is committed: its transactions. A repeated `POST /v1/offers` then answers only the state and the transactions of `writes`"),
+    optional("offer",             Text,                   "While the offer is open: the text to send to the next party"),
     optional("offer_id",          Id,                     "The hash that all parties sign"),
-    optional("until",             Time,                   "Its deadline"),
-    optional("missing_addresses", TEXTS,                  "While it is open: the parties that have yet to sign"),
-    optional("parties",           List(&Object(&PARTY)),  "Who pays and is paid, without the assets that it creates"),
-    optional("transactions",      List(&Object(&MEMBER)), "Its transactions, in order"),
+    optional("until",             Time,                   "The deadline"),
+    optional("missing_addresses", TEXTS,                  "While the offer is open: the parties that have yet to sign"),
+    optional("parties",           List(&Object(&PARTY)),  "Who pays and who is paid, apart from assets that the offer creates"),
+    optional("transactions",      List(&Object(&MEMBER)), "The transactions of the offer, in order"),
 ]};
 
 const OWN_ACCOUNT: Field =
@@ -83,8 +83,8 @@ const OWNERS: Field = required("addresses", TEXTS, "One owner, or several that o
 #[rustfmt::skip]
 const PARTY: Schema = Schema { name: "OfferParty", fields: &[
     OWNERS, OWN_ACCOUNT,
-    required("gives", List(&Object(&SUM)), "What it pays, without change"),
-    required("gets",  List(&Object(&SUM)), "What it is paid"),
+    required("gives", List(&Object(&SUM)), "What the party pays in all"),
+    required("gets",  List(&Object(&SUM)), "What the party is paid in all"),
 ]};
 
 #[rustfmt::skip]
@@ -98,17 +98,17 @@ const SUM: Schema = Schema { name: "OfferAmount", fields: &[
 const MEMBER: Schema = Schema { name: "OfferTransaction", fields: &[
     required("operation", Text,                   "`CREATE` or `TRANSFER`"),
     optional("asset_id",  Id,                     "The asset; left out if the transaction creates it"),
-    optional("class",     Text,                   "The class of what it creates"),
-    required("signers",   TEXTS,                  "The addresses that its inputs name"),
-    required("outputs",   List(&Object(&OUTPUT)), "Who gets how much, the change included"),
-    optional("terms",     TEXTS,                  "The names of its further terms, such as `escrow` or `revision`"),
+    optional("class",     Text,                   "The class of the asset that the transaction creates"),
+    required("signers",   TEXTS,                  "The addresses that pay, or the issuer of a creation"),
+    required("outputs",   List(&Object(&OUTPUT)), "Who gets how much, including the change that returns to the payer"),
+    optional("terms",     TEXTS,                  "The names of the transaction's further terms, such as `escrow` for a hold, or `revision`"),
     optional("data",      FreeForm,               "The data of a creation"),
     SHOWN_METADATA,
 ]};
 
 #[rustfmt::skip]
 const OUTPUT: Schema = Schema { name: "OfferOutput", fields: &[
-    required("amount",  Amount,  "Its amount"),
+    required("amount",  Amount,  "The amount"),
     OWNERS, OWN_ACCOUNT,
-    optional("retired", Boolean, "True if it leaves circulation"),
+    optional("retired", Boolean, "True if the amount leaves circulation"),
 ]};

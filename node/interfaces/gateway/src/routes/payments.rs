@@ -27,7 +27,7 @@ pub(super) const COSIGNERS: Field =
     optional("cosigners", List(&Name(Signer)), "Further accounts that sign, to spend what they own jointly with `from`");
 #[rustfmt::skip]
 pub(super) const MERGE_METADATA: Field =
-    optional("merge_metadata", FreeForm, "The metadata of the automatic merges, if the class requires some. An erasure of the payment leaves it");
+    optional("merge_metadata", FreeForm, "Only for a class that requires metadata: the metadata of the transactions by which the gateway first gathers the payer's small amounts. An erasure of the payment does not erase it");
 pub(super) const TO_JOINT: Field =
     optional("to_joint", Object(&JOINT_OWNERS), "In place of `to`: several owners");
 pub(super) const FILES: Field =
@@ -42,8 +42,8 @@ const JOINT_OWNERS: Schema = Schema { name: "JointOwners", fields: &[
 
 #[rustfmt::skip]
 pub(super) const FILE: Schema = Schema { name: "AttachedFile", fields: &[
-    required("name",   Text,                   "Its name, without a directory"),
-    required("size",   Integer((1 << 53) - 1), "Its size in bytes"),
+    required("name",   Text,                   "The name of the file, without a directory"),
+    required("size",   Integer((1 << 53) - 1), "The size of the file in bytes"),
     required("sha256", Id,                     "The SHA-256 of its content, in hexadecimal digits"),
 ]};
 
@@ -56,7 +56,7 @@ const TRANSFER: Schema = Schema { name: "TransferRequest", fields: &[
 
 #[rustfmt::skip]
 const TRANSFER_GROUP: Schema = Schema { name: "TransferGroupRequest", fields: &[
-    required("transfers", List(&Object(&TRANSFER)), "Those with the same `from` and `asset` become one transaction, of at most 16"),
+    required("transfers", List(&Object(&TRANSFER)), "Up to 100 transfers"),
 ]};
 
 #[rustfmt::skip]
@@ -64,11 +64,14 @@ const RETIRE: Schema = Schema { name: "RetireRequest", fields: &[
     ASSET, PAYER, AMOUNT, METADATA, SEAL_FIELDS, COSIGNERS, FILES, MERGE_METADATA,
 ]};
 
-const OWNER: Field = required("from", Name(Signer), "The account whose shares are retired");
+const OWNER: Field = required("from", Name(Signer), "The account that owns what is retired");
 const PARTS_ISSUER: Field =
     optional("issuer", Name(Signer), "The account that creates the parts; by default `from`");
-const PARTS: Field =
-    required("parts", List(&Object(&PART)), "The new assets; with the retired ones at most 16");
+const PARTS: Field = required(
+    "parts",
+    List(&Object(&PART)),
+    "The new assets. Parts and parents together are at most 16",
+);
 
 #[rustfmt::skip]
 const SPLIT: Schema = Schema { name: "SplitRequest", fields: &[
@@ -89,17 +92,17 @@ const PART: Schema = Schema { name: "Part", fields: &[
     DATA,
     optional("amount", Amount,          "The amount, in the decimals of its class; by default 1, if one share of each parent is retired"),
     not_null("class",  ClassName,       "By default the class of the parents"),
-    optional("to",     Name(Recipient), "The account that owns it; by default `from`, unless there are `cosigners`"),
+    optional("to",     Name(Recipient), "The account that owns the part; by default `from`. With `cosigners` there is no default"),
     TO_ADDRESS, TO_JOINT, METADATA, SEAL_FIELDS, FILES,
 ]};
 
 #[rustfmt::skip]
 const WRITTEN_PARTS: Schema = Schema { name: "WrittenParts", fields: &[
-    required("retirements", List(&Object(&WRITTEN)), "One for each parent, in order"),
+    required("retirements", List(&Object(&WRITTEN)), "One write for each parent, in order"),
     required("parts",       List(&Object(&WRITTEN)), "The new assets, in order"),
 ]};
 
 #[rustfmt::skip]
 const WRITTEN_GROUP: Schema = Schema { name: "WrittenGroup", fields: &[
-    required("items", List(&Object(&WRITTEN)), "One for each transfer, in order"),
+    required("items", List(&Object(&WRITTEN)), "One write for each transfer, in order"),
 ]};

@@ -34,13 +34,13 @@ const READ_RECORD: Schema = Schema { name: "UnchangedRecord", fields: &[
 const UNCHANGED: Field = optional(
     "unchanged",
     List(&Object(&READ_RECORD)),
-    "Up to 16 other records that were read for this write. It fails if one has changed",
+    "Up to 16 other records on which this write depends. The write fails if one of them has changed",
 );
 
 const OWNER: Field = required(
     "owner",
     Name(Signer),
-    "The account that owns the record. If the record has editors, one of them changes it",
+    "The account that owns the record. To change a record that has editors, give an editor's account",
 );
 
 const RECORD: Schema = Schema {
@@ -58,7 +58,7 @@ const RECORD: Schema = Schema {
 #[rustfmt::skip]
 const UPDATE: Schema = Schema { name: "UpdateRequest", fields: &[
     OWNER, DATA,
-    optional("keep_version", Boolean, "Obey the schemas of the record's own version of its class, and not the current ones"),
+    optional("keep_version", Boolean, "Checks the data against the version of the class that the record has, and not against the newest version"),
     optional("remove", List(&Text), "Each sealed field that `data` leaves out, as a path such as `data.price`"),
     METADATA, SEAL_FIELDS, UNCHANGED,
 ]};
@@ -70,8 +70,8 @@ const RECORD_OWNER: Field = OWNER;
 #[rustfmt::skip]
 const ACCEPTED: Schema = Schema { name: "Accepted", fields: &[
     required("version",        NUMBER, "The version of its class whose powers apply to the record"),
-    optional("transaction_id", Id,     "Left out if they applied already"),
-    optional("height",         NUMBER, "The block that has committed it"),
+    optional("transaction_id", Id,     "The transaction of the acceptance; left out if those powers applied already"),
+    optional("height",         NUMBER, "The block that has committed the transaction"),
     PRUNED,
 ]};
 

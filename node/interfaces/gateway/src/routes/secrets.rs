@@ -18,7 +18,7 @@ const ACCOUNTS_OF_PAGE: Field =
 
 #[rustfmt::skip]
 const SECRET_CHANGE: Schema = Schema { name: "SecretChange", fields: &[
-    required("fingerprint", Text, "That of a secret in `later_secret_files`, which every replica must have"),
+    required("fingerprint", Text, "The fingerprint of a secret in `later_secret_files`. Every replica must have that secret"),
     optional("moves", Word("SecretMoves", &secrets::MOVES), "It has no default, and must be given. `at_next_write`: earlier secrets control each account until it writes. `all_now`, for a leaked secret: the ledger then shows that the addresses belong together"),
 ]};
 
@@ -26,14 +26,14 @@ const SECRET_CHANGE: Schema = Schema { name: "SecretChange", fields: &[
 const MOVED_ACCOUNTS: Schema = Schema { name: "MovedAccounts", fields: &[
     required("complete", Boolean, "False until the last page: repeat the request with `next` as its `cursor`"),
     required("accounts", NUMBER,  "The accounts of this page for which no earlier secret signs; 0 with `at_next_write`"),
-    optional("lost",     TEXTS,   "Its other accounts: a key that the gateway lacks has replaced theirs"),
+    optional("lost",     TEXTS,   "The accounts of this page that the gateway cannot move, because their keys were replaced by keys that it lacks"),
     required("warning",  Text,    "What earlier secrets still control, what the ledger shows, and what a move ends"),
     NEXT,
 ]};
 
 #[rustfmt::skip]
 const SIGNER_CHANGE: Schema = Schema { name: "SignerChange", fields: &[
-    required("public_key", Text, "That of a file in the account's `successors`, which every replica must have"),
+    required("public_key", Text, "The public key of a file in the account's `successors`. Every replica must have that file"),
 ]};
 
 #[rustfmt::skip]

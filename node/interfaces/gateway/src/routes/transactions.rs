@@ -16,14 +16,14 @@ pub(super) static ROUTES: &[Route] = &[
 
 #[rustfmt::skip]
 const INVOLVED: Field =
-    optional("account", Name(Holder), "An account that it involves. A grant for a prefix needs it if the gateway keeps no names");
+    optional("account", Name(Holder), "An account in the transaction. You need to give it only if the grant has a prefix, and that account is not opened");
 const SHARD: Field = optional("shard", Text, "The shard to read; by default the asset's home");
 
 #[rustfmt::skip]
 const OUTPUT: Schema = Schema { name: "Output", fields: &[
-    required("amount",    Amount,  "Its amount"),
-    required("addresses", TEXTS,   "Its owners; both parties of a hold"),
-    optional("retired",   Boolean, "True if it has left circulation"),
+    required("amount",    Amount,  "The amount"),
+    required("addresses", TEXTS,   "The owners of the amount; for a hold, both parties"),
+    optional("retired",   Boolean, "True if the amount has left circulation"),
 ]};
 
 #[rustfmt::skip]
@@ -31,8 +31,8 @@ const TRANSACTION: Schema = Schema { name: "Transaction", fields: &[
     TRANSACTION_ID, ASSET_ID,
     required("operation", Text,                   "Such as `CREATE` or `TRANSFER`"),
     HEIGHT,
-    required("signers",   TEXTS,                  "The addresses that its inputs name"),
-    required("outputs",   List(&Object(&OUTPUT)), "Who gets how much, the change included"),
+    required("signers",   TEXTS,                  "The addresses that pay, or the issuer of a creation"),
+    required("outputs",   List(&Object(&OUTPUT)), "Who gets how much, including the change that returns to the payer"),
     optional("data",      FreeForm,               "The data of a creation; left out in a history"),
     SHOWN_METADATA, ERASED,
 ]};

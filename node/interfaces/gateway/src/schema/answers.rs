@@ -8,9 +8,11 @@ use super::{
 
 pub(crate) const NUMBER: Kind = Integer(i64::MAX as u64);
 pub(crate) const TEXTS: Kind = List(&Text);
-pub(crate) const ASSET_ID: Field = required("asset_id", Id, "The asset");
-pub(crate) const TRANSACTION_ID: Field = required("transaction_id", Id, "The transaction");
-pub(crate) const HEIGHT: Field = required("height", NUMBER, "The block that has committed it");
+pub(crate) const ASSET_ID: Field = required("asset_id", Id, "The id of the asset");
+pub(crate) const TRANSACTION_ID: Field =
+    required("transaction_id", Id, "The id of the transaction");
+pub(crate) const HEIGHT: Field =
+    required("height", NUMBER, "The block that has committed the transaction");
 pub(crate) const TIME: Field = required("time", Time, "The time of that block");
 pub(crate) const SHOWN_METADATA: Field =
     optional("metadata", FreeForm, "The metadata of the transaction");
@@ -19,11 +21,12 @@ pub(crate) const ERASED: Field =
 pub(crate) const PRUNED: Field = optional(
     "pruned",
     Boolean,
-    "True if the first write with this key is pruned, so that the request could not be fully compared with it",
+    "True if the request is a repetition, and the validators have pruned the first write. The gateway could then compare only a part of the request",
 );
-pub(crate) const FROZEN: Field = optional("frozen", Boolean, "True if the authority has frozen it");
+pub(crate) const FROZEN: Field =
+    optional("frozen", Boolean, "True if the authority has frozen the asset");
 pub(crate) const WITHDRAWN: Field =
-    optional("withdrawn", Boolean, "True if the authority has withdrawn it");
+    optional("withdrawn", Boolean, "True if the authority has withdrawn the asset");
 pub(crate) const EXPIRED: Field = optional("expired", Boolean, "True if the asset has expired");
 pub(crate) const STATUS: Field = required(
     "status",
@@ -31,7 +34,7 @@ pub(crate) const STATUS: Field = required(
         "AssetStatus",
         &["withdrawn", "frozen", "tainted", "retired", "expired", "unchecked", "in_force"],
     ),
-    "The first that applies. `tainted`: made from a frozen or withdrawn asset. `unchecked`: not all that it was made from could be read",
+    "The first of these statuses that applies. `tainted` means made from a frozen or withdrawn asset. `unchecked` means that the gateway could not read all that the asset was made from",
 );
 pub(crate) const NEXT: Field =
     optional("next", Text, "The `cursor` of the next page; left out on the last");
@@ -46,7 +49,7 @@ pub(crate) const WRITTEN: Schema = Schema { name: "Written", fields: &[
 pub(crate) const ATTESTATION_ENDED: Schema = Schema { name: "AttestationEnded", fields: &[
     optional("asset_id", Id, "The attestation"),
     TRANSACTION_ID, HEIGHT, PRUNED,
-    optional("still_admitted_by", Id, "Another attestation of its class, which keeps the same key admitted until it ends too"),
+    optional("still_admitted_by", Id, "Another attestation of the same class that still admits the same account"),
 ]};
 
 pub(crate) const fn items(kind: Kind) -> Field {
@@ -64,5 +67,5 @@ pub(crate) const PROBLEM: Schema = Schema { name: "Problem", fields: &[
     optional("field",      Text,   "The field, parameter or header that is the cause"),
     required("request_id", Text,   "The id of the request in the gateway's log"),
     optional("outcome",    Text,   "`unknown` if the write may still be committed: repeat it with its `Idempotency-Key`"),
-    optional("id",         Id,     "The transaction whose outcome is unknown, or that has used the key"),
+    optional("id",         Id,     "The transaction whose outcome is unknown, or that has used the idempotency key"),
 ]};

@@ -30,11 +30,11 @@ pub(crate) const SEAL_FIELDS: Field =
 #[rustfmt::skip]
 pub(crate) const SEAL: Schema = Schema { name: "Seal", fields: &[
     required("field",            Text,      "A path, such as `data.price` or `metadata.customer`"),
-    optional("readers",          NAMES,     "The accounts that can open it. Each must have published its reader key"),
-    optional("reader_addresses", ADDRESSES, "Other parties that can open it"),
+    optional("readers",          NAMES,     "The accounts that can open the field. Each must have published its reader key"),
+    optional("reader_addresses", ADDRESSES, "The addresses of other parties that can open the field"),
 ]};
 
-pub(crate) const ID: Field = required("id", Id, "Its id");
+pub(crate) const ID: Field = required("id", Id, "The id from the answer of the write");
 pub(crate) const ACCOUNT: Field = required("name", Name(Holder), "The account");
 pub(crate) const SIGNING_ACCOUNT: Field = required("name", Name(Signer), "The account");
 pub(crate) const READER: Field =
@@ -42,7 +42,7 @@ pub(crate) const READER: Field =
 pub(crate) const OF_ASSET: Field = optional("asset", Asset, "Only the rows of this asset");
 pub(crate) const LIMIT: Field =
     optional("limit", Integer(1000), "The most rows of the page; by default 100");
-pub(crate) const CURSOR: Field = optional("cursor", Text, "`next` of the page before");
+pub(crate) const CURSOR: Field = optional("cursor", Text, "The field `next` of the page before");
 pub(crate) const ORDER: Field =
     optional("order", Word("Order", &["asc", "desc"]), "By default `asc`, the oldest first");
 pub(crate) const SINCE: Field = optional("since", Text, "The first day or time of the period");
