@@ -257,9 +257,6 @@ class Secrets(unittest.TestCase):
         self.api.post("transfers", plain, "plain")
         whole = {"atomic": True, "writes": [{"transfer": plain}]}
         self.api.post("writes", whole, "whole")
-        back = self.api.post("transfers", payment(self.asset, "ann", "bank"))["transaction_id"]
-        refund = {"transaction_id": back, "by": "bank", "metadata": {"reference": "R-2"}}
-        self.api.post("reversals", refund, "R-2")
         self.api.post("accounts/bank/signer", signers[1])
         self.assertEqual(self.other.post("transfers", sealed, "R-1"), paid)
 
@@ -276,11 +273,9 @@ class Secrets(unittest.TestCase):
             items = lacking.post("writes", {"atomic": False, "writes": [*repeated, too_much]})["items"]
             codes = [item["problem"]["code"] for item in items]
             self.assertEqual(codes, ["SIGNER_FAILED", "SIGNER_FAILED", "INSUFFICIENT_FUNDS"])
-        with self.subTest("a repetition that has no plan any more"):
-            self.assertEqual(lacking.ask("POST", "reversals", refund, "R-2").problem[:2], (503, "SIGNER_FAILED"))
-        lacking.post("transfers", plain)
+        lacking.post("transfers", plain | {"amount": "2"})
         lacking.post("events?issuer=bank&id_fields=seq", {"seq": 1})
-        self.assertEqual(lacking.balances(self.asset, "ann"), ["4"])
+        self.assertEqual(lacking.balances(self.asset, "ann"), ["5"])
         self.assertEqual(len(lacking.get("accounts/bank/balances")["items"]), 2, "the asset and one event")
 
     def test_a_replica_without_a_secret_gives_no_verdict_that_depends_on_it(self) -> None:
@@ -312,7 +307,7 @@ class Secrets(unittest.TestCase):
                     self.assertIn("later_secret_files", answer.json["detail"])
             with self.subTest("list", files=files):
                 self.assertEqual(lacking.ask("POST", "writes", listed).json["items"][0]["status"], 503)
-        lacking.post("transfers", plain)
+        lacking.post("transfers", plain | {"amount": "2"})
 
         key = self.config.with_name("gap.key")
         exported = run("gateway", "export", "bank", f"--out={key}", f"--config={self.first_config}").stdout

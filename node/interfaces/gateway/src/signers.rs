@@ -25,7 +25,6 @@ use crate::{
     accounts::later::{KnownSigner, LaterKeys, Source},
     call::{Call, log},
     handlers::Answer,
-    keys::bare,
     rejection::{Rejection, SIGNER_FAILED},
     writes::element::Element,
 };
@@ -114,12 +113,6 @@ impl Call<'_> {
         self.service.threads.run(confirm).await;
     }
 
-    /// Whether it may seal the text of an idempotency key, which only the secret of the key that has signed it finds.
-    fn may_seal(&self, key: &str) -> bool {
-        let has_key = |field| self.body.json(field).is_some_and(|json| json.contains(&bare(key)));
-        self.body.has("seal") || ["metadata", "data"].into_iter().any(has_key)
-    }
-
     /// A failure shows when the key is used.
     fn look_up_again(&self, later: &LaterKeys, names: HashSet<&str>) -> Signers {
         let _ = self.client.current_height();
@@ -204,8 +197,7 @@ impl Call<'_> {
 
 /// Fails if the calls of one write lack a former key that may have made it, so that the conflict may be no verdict.
 fn check_former_keys(calls: &[&Call<'_>], conflict: &Rejection) -> Result<(), Rejection> {
-    let Some(key) = calls.iter().find_map(|call| call.idempotency_key) else { return Ok(()) };
-    if conflict.0.code == ErrorCode::IdempotencyKeyUsed || calls.iter().any(|it| it.may_seal(key)) {
+    if conflict.0.code == ErrorCode::IdempotencyKeyUsed {
         for call in calls {
             for signer in call.signers().unwrap_or_default() {
                 call.client.check_former_keys(&signer)?;
