@@ -263,6 +263,8 @@ class Secrets(unittest.TestCase):
         self.first_config.write_text(start + '[successors]\nbank = ["2.key"]\n')
         lacking = Caller(self.serve(self.first_config, 2).port)
         self.assertIn("lacks a former key", lacking.ask("POST", "transfers", sealed, "R-1").text)
+        unsealed = plain | {"metadata": sealed["metadata"]}
+        self.assertIn(paid["transaction_id"], lacking.ask("POST", "transfers", unsealed, "R-1").json.get("detail", ""))
         self.assertEqual(lacking.ask("POST", "transfers", plain, "plain").problem[:2], (503, "SIGNER_FAILED"))
         self.assertEqual(lacking.ask("POST", "accounts/bank/closed-keys", {"key": "R-1"}).status, 503)
         with self.subTest("atomic list"):
