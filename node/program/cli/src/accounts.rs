@@ -49,7 +49,7 @@ pub(super) struct BalanceArguments {
 /// The arguments of `cairn asset holders` and `cairn asset supply`.
 #[derive(Debug, Args)]
 pub(super) struct AssetArguments {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     asset: AssetName,
     #[command(flatten)]
     when: When,
@@ -62,7 +62,7 @@ struct Account {
     /// Public key or name of the owner [default: the public key of --key]
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]
     owner: Option<PublicKey>,
-    /// Only this asset: its id, CLASS/VALUE, or a class with one asset
+    /// Only this asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     #[arg(long)]
     asset: Option<AssetName>,
     #[command(flatten)]
@@ -73,7 +73,7 @@ struct Account {
 
 #[derive(Debug, Args)]
 struct When {
-    /// The state at this moment, or at the end of this day; UTC unless it has a zone [default: now]
+    /// The state at this moment, or at the end of this day; without a zone, the time is in UTC [default: now]
     #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "as_of")]
     at: Option<Moment>,
     /// The state after the block at this height

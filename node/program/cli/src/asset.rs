@@ -65,9 +65,9 @@ pub(super) enum Command {
     Import(import::Arguments),
     /// Transfer an asset, or a part of it, to other keys
     Transfer(transfer::Arguments),
-    /// Pay each row of a table of recipients, amounts and references, once
+    /// Make one payment for each row of a table of recipients, amounts and references
     Pay(pay::Arguments),
-    /// Pay a payment back, once, as its receiver or as the authority
+    /// Return a payment to its payer, as its receiver or as the authority of the class
     Reverse(reverse::Arguments),
     /// Move shares to a key on a linked ledger or another shard, and wait until they have arrived
     Move(moving::Arguments),
@@ -84,7 +84,7 @@ pub(super) enum Command {
     Show(show::Arguments),
     /// Show all transactions of an asset, oldest first
     History(history::Arguments),
-    /// List all that was made from an asset, with its holders, or all that it was made from
+    /// List the assets that were made from an asset, with their holders, or the assets that it was made from
     Trace(trace::Arguments),
     /// List the assets that a key owns, alone or with others
     List(list::Arguments),

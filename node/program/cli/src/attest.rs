@@ -30,7 +30,7 @@ use crate::{
 pub(super) enum Command {
     /// Make an attestation about an asset, such as a laboratory's certificate
     Asset {
-        /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+        /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
         asset: AssetName,
         /// Your claim: a JSON object, or @FILE
         #[arg(long, value_name = "JSON", required_unless_present = "attach")]
@@ -62,7 +62,7 @@ pub(super) enum Command {
         #[command(flatten)]
         connection: Connection,
     },
-    /// List attestations with their issuers, also revoked ones
+    /// List attestations with their issuers, including revoked attestations
     List(List),
 }
 

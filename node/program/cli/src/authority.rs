@@ -32,7 +32,7 @@ pub(super) enum Command {
     Freeze(Freeze),
     /// End a freeze
     Unfreeze(Freeze),
-    /// Give shares to another owner, without the signature of the present one
+    /// Give shares to another owner, without the signature of the present owner
     Reassign {
         /// The new owner
         #[arg(long, value_name = "KEY", value_parser = TypedKey::parse)]
@@ -54,7 +54,7 @@ pub(super) enum Command {
 /// An asset, or a key within a class.
 #[derive(Debug, Args)]
 pub(super) struct Target {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     #[arg(long, required_unless_present = "class", conflicts_with_all = ["class", "owner"])]
     asset: Option<AssetName>,
     /// With --owner, in place of --asset: all of that owner's assets in this class
@@ -69,10 +69,11 @@ pub(super) struct Target {
 pub(super) struct Freeze {
     #[command(flatten)]
     target: Target,
-    /// With --asset: also all that was made from it, which is a recall or its end
+    /// With --asset: also act on every asset that was made from it. Such a freeze is called a recall
     #[arg(long, requires = "asset")]
     descendants: bool,
-    /// With --asset: only the asset itself. The freeze of an asset with parts, and the end of a recall, need this or --descendants
+    /// With --asset: only the asset itself. You need this flag or --descendants to freeze an asset from which others
+    /// were made, and to end a recall
     #[arg(long, requires = "asset", conflicts_with = "descendants")]
     no_descendants: bool,
     #[command(flatten)]
@@ -82,13 +83,13 @@ pub(super) struct Freeze {
 /// The shares of a reassignment or a withdrawal.
 #[derive(Debug, Args)]
 pub(super) struct Taking {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     #[arg(long)]
     asset: AssetName,
     /// The present owner, or the signer of an attestation
     #[arg(long = "owner", value_name = "KEY", value_parser = names::key)]
     from: PublicKey,
-    /// The amount to take, or `all`; an asset of one share needs none
+    /// The amount to take, or `all`; leave it out for an asset of one share
     #[arg(long, value_parser = amounts::portion)]
     amount: Option<Portion>,
     /// Take from exactly this output, which may have further owners or be in escrow

@@ -23,7 +23,7 @@ const DEFAULT_MAX_AGE_MS: u64 = 60_000;
 /// Where a command reads, and what it verifies.
 #[derive(Debug, Args)]
 pub(crate) struct ReadSource {
-    /// Accept only answers that validators with more than a third of the power have signed
+    /// Accept only answers that validators with more than a third of the voting power have signed
     #[arg(long, requires = "trust")]
     certified: bool,
     /// With --certified: your trust file, or the genesis of the chain that you trust

@@ -36,11 +36,11 @@ use crate::{
 pub(super) enum Command {
     /// Declare a class; repeating the command adds nothing
     Create(Create),
-    /// Declare the next version of a class; a record takes its schemas with its next revision, and other assets keep theirs
+    /// Declare the next version of a class; its schemas apply to new assets and to new revisions of records
     Update(Update),
     /// Vote to close a class for ever, with the member key of a validator
     Close(close::Close),
-    /// Vote for new keys of an authority whose own are lost or stolen, with the member key of a validator
+    /// Vote to replace the lost or stolen keys of an authority, with the member key of a validator
     ReplaceAuthority(replace::ReplaceAuthority),
     /// Show the issuers, administrators and schemas of a class, and who has declared them
     Show {
@@ -70,7 +70,8 @@ pub(super) struct Create {
     editor: Vec<TypedKey>,
     #[command(flatten)]
     fixed: register::FixedFlags,
-    /// With --unique and shards: the shard that creates all its assets, for ever [default: the first]
+    /// With --unique and shards: the shard on which all assets of the class are created; it can never change
+    /// [default: the first shard]
     #[arg(long, value_name = "SHARD", requires = "unique_fields")]
     home: Option<String>,
     #[command(flatten)]
@@ -127,7 +128,8 @@ struct Version {
     /// Leave the class without administrators, so that it never changes
     #[arg(long, conflicts_with_all = ["administrator", "threshold"])]
     immutable: bool,
-    /// Confirm a version that drops a power for ever, that leaves no signer an administrator, or whose rules the ledger applies only in part
+    /// Confirm a risky version: the authority loses a power for ever, none of the signers remains an administrator,
+    /// or the ledger applies the new rules only in part
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]

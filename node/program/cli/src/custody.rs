@@ -21,7 +21,7 @@ use crate::{
 pub(super) enum Command {
     /// Hand an asset over to its next custodian
     HandOver {
-        /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+        /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
         #[arg(long)]
         asset: AssetName,
         /// The next custodian

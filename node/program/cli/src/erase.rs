@@ -58,7 +58,7 @@ pub(super) struct Arguments {
     /// allows and that applies]
     #[arg(long, ignore_case = true, value_parser = ["issuer", "owner", "administrator", "retention"])]
     ground: Option<String>,
-    /// Vote for the erasure with a member key; the vote that completes a quorum erases
+    /// Vote for the erasure with a member key; the data is erased once a quorum has voted
     #[arg(long, conflicts_with = "ground")]
     vote: bool,
     /// Succeed even if data of the asset may remain on another federation's ledger or, with --shard or --url,

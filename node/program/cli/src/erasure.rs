@@ -57,7 +57,7 @@ pub(super) struct Waiting {
     /// How long --wait-confirmed waits
     #[arg(long, value_name = "DURATION", value_parser = deadline::duration, default_value = "300s", requires = "wait")]
     timeout: u64,
-    /// Succeed although an admitted observer may still have the data
+    /// Succeed even if an admitted observer may still have the data
     #[arg(long)]
     validators_only: bool,
 }

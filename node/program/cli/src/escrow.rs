@@ -39,7 +39,8 @@ pub(super) enum Command {
     Create(Create),
     /// Claim an escrow, or a part of it, as its receiver, before the deadline
     Claim {
-        /// The amount to take, or `all`; the rest returns to the sender at once. An escrow of one share needs none
+        /// The amount to take, or `all`; the rest returns to the sender at once. Leave it out for an escrow of one
+        /// share
         #[arg(long, value_parser = amounts::portion)]
         amount: Option<Portion>,
         #[command(flatten)]
@@ -49,7 +50,7 @@ pub(super) enum Command {
     Cancel(Take),
     /// Take an escrow back as its sender, from the deadline on
     Refund(Take),
-    /// List the open escrows from and for a key
+    /// List the open escrows of which a key is the sender or the receiver
     List(List),
 }
 

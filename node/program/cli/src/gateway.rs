@@ -43,7 +43,7 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Args)]
 struct Files {
-    /// Configuration of the gateway; flags replace its keys
+    /// Configuration file of the gateway; flags override its settings
     #[arg(long, env = "CAIRN_GATEWAY_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
     /// File with the secret from which the keys of all accounts are derived
@@ -61,7 +61,8 @@ enum Command {
         /// Directory for these files
         #[arg(long, value_name = "DIR", default_value = ".")]
         dir: PathBuf,
-        /// Serve other machines over TLS, which reach it under this name [default: only this machine]
+        /// Serve other machines over TLS; give the host name under which they reach the gateway [default: only this
+        /// machine]
         #[arg(long, value_name = "HOST", value_delimiter = ',', value_parser = first_access::host)]
         host: Vec<String>,
     },

@@ -31,7 +31,7 @@ pub(super) enum Command {
     },
     /// Show the address, which you give to payers, and the public key
     Show {
-        /// Key file or signer file, or a gateway's secret, which has only a fingerprint
+        /// Key file or signer file; for a gateway's secret, the command shows only a fingerprint
         file: PathBuf,
         /// Show the private key too
         #[arg(long)]

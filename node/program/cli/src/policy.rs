@@ -36,7 +36,7 @@ pub(super) struct Vote {
     /// Which new assets are allowed
     #[arg(long, value_enum, ignore_case = true, group = "change")]
     assets: Option<NewAssets>,
-    /// A key that may make new classes; repeat it for each, because the list replaces the one in force
+    /// A key that may make new classes; repeat it for each, because your list replaces the present list
     #[arg(long, value_name = "KEY", value_parser = TypedKey::parse, value_delimiter = ',', groups = ["change", "makers"])]
     class_maker: Vec<TypedKey>,
     /// Let every key make new classes

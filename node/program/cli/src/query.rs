@@ -76,7 +76,8 @@ pub(super) struct Selection {
     /// The state at this height
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX))]
     as_of: Option<u64>,
-    /// Only rows that were created on this day or later, and records that were updated since; newest first
+    /// Only rows that were created on this day or later, and records that were updated since then; the newest row
+    /// comes first
     #[arg(long, value_name = "DATE", value_parser = dates::moment, conflicts_with = "sort")]
     since: Option<Moment>,
     /// The state at the end of this day, or at this time

@@ -29,7 +29,7 @@ use crate::{
 pub(super) enum Command {
     /// Show the present data of a record, or an earlier revision
     Get {
-        /// The record: its id, or CLASS/VALUE of a unique field
+        /// The record: its id, or a name such as vehicle/WVW1
         record: AssetName,
         /// The number of a revision [default: the last one]
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
@@ -50,11 +50,12 @@ pub(super) enum Command {
     },
     /// Delete a record; its history stays, and its unique values are free again
     Delete(Change),
-    /// As the owner, put records under the editors, the authority and the erasers that their class has now, and under its period of retention if that is longer
+    /// As the owner of records, accept the present editors, authority, rules on erasure and longer retention of their
+    /// class
     Accept(Accept),
     /// Show the revisions of a record, oldest first
     History {
-        /// The record: its id, or CLASS/VALUE of a unique field
+        /// The record: its id, or a name such as vehicle/WVW1
         record: AssetName,
         /// Only revisions of this day or later
         #[arg(long, value_name = "DATE", value_parser = dates::moment)]
@@ -72,15 +73,16 @@ pub(super) enum Command {
 /// The flags of any next revision.
 #[derive(Debug, Args)]
 pub(super) struct Change {
-    /// The record: its id, or CLASS/VALUE of a unique field
+    /// The record: its id, or a name such as vehicle/WVW1
     record: AssetName,
-    /// The number of the revision that you have read, and that this one replaces
+    /// The number of the revision that you have read, and that the new revision replaces
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     revision: u32,
     /// Metadata of this revision: a JSON object, or @FILE
     #[arg(long, value_name = "JSON", default_value = "null")]
     metadata: String,
-    /// Obey the schemas of the record's own version of its class, and not those of the current one
+    /// Check the revision against the schemas of the class version that the record has now, and not against those of
+    /// the latest version
     #[arg(long)]
     keep_version: bool,
     #[command(flatten)]
@@ -93,7 +95,7 @@ pub(super) struct Change {
 
 #[derive(Debug, Args)]
 pub(super) struct Accept {
-    /// The records: each an id, or CLASS/VALUE of a unique field
+    /// The records: ids, or names such as vehicle/WVW1
     #[arg(value_name = "RECORD", required = true)]
     records: Vec<AssetName>,
     #[command(flatten)]

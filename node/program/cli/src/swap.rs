@@ -50,7 +50,8 @@ pub(super) struct Offer {
     /// Deadline for accepting the offer: a duration, or a date
     #[arg(long = "deadline", value_name = "TIME", default_value = "1h", value_parser = deadline::parse)]
     until: deadline::Deadline,
-    /// Metadata of all transfers, or with ASSET= of one asset's transfer: a JSON object, or @FILE
+    /// Metadata of all transfers: a JSON object, or @FILE. With the prefix ASSET= it is the metadata of that asset's
+    /// transfer only
     #[arg(long, value_name = "[ASSET=]JSON", value_parser = metadata)]
     metadata: Vec<(Option<AssetName>, String)>,
     #[command(flatten)]
@@ -66,7 +67,8 @@ pub(super) struct Offer {
 pub(super) struct Accept {
     #[command(flatten)]
     deal: Deal,
-    /// Accept only if all transfers, or with ASSET= one asset's transfer, have exactly this metadata
+    /// Accept the offer only if all its transfers have exactly this metadata. With the prefix ASSET= only that
+    /// asset's transfer is checked
     #[arg(long, value_name = "[ASSET=]JSON", value_parser = metadata)]
     metadata: Vec<(Option<AssetName>, String)>,
     /// Never ask for confirmation; the offer is then accepted only with --give and --get

@@ -71,7 +71,7 @@ pub(super) struct Show {
 
 #[derive(Debug, Args)]
 pub(super) struct List {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     #[arg(long)]
     asset: AssetName,
     /// Only transactions with this operation

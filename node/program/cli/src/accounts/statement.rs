@@ -46,7 +46,8 @@ pub(crate) struct Arguments {
     /// End with the block at this height
     #[arg(long, value_name = "HEIGHT")]
     as_of: Option<u64>,
-    /// Show times in this zone, such as Asia/Tokyo, and read dates without a zone in it [default: times are shown in the zone of --since or --until, or in UTC]
+    /// Show times in this zone, such as Asia/Tokyo, and use it for dates that have no zone [default: times are shown
+    /// in the zone of --since or --until, or in UTC]
     #[arg(long, allow_hyphen_values = true, value_parser = pasted::<Zone>)]
     zone: Option<Zone>,
 }

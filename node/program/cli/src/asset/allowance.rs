@@ -30,15 +30,15 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Let another key transfer some of your shares until a deadline, perhaps only against a price
+    /// Let another key transfer some of your shares until a deadline, optionally only for a price
     Give(Give),
     /// List the allowances that a key has given or holds, with what is left of each
     List(List),
     /// End an allowance that you have given
     Revoke(Chosen),
-    /// Transfer the owner's shares by an allowance without a price
+    /// Use an allowance that has no price, to transfer the owner's shares
     Use(Use),
-    /// Sign a sale by an allowance with a price, and print the group for the buyer
+    /// Use an allowance that has a price: sign a sale, and print it for the buyer to sign
     Sell(Sell),
 }
 
@@ -46,13 +46,13 @@ pub(crate) enum Command {
 pub(crate) struct Give {
     #[command(flatten)]
     quantity: Quantity,
-    /// The key that may transfer them
+    /// The key that may transfer your shares
     #[arg(long, value_name = "KEY", value_parser = TypedKey::parse)]
     spender: TypedKey,
     /// End of the allowance: a duration, or a date
     #[arg(long = "deadline", value_name = "TIME", value_parser = deadline::parse)]
     until: Deadline,
-    /// What you get for the whole amount; a part costs its share of that, rounded up
+    /// What you get for the whole amount; a part of the amount costs a proportional part of the price, rounded up
     #[arg(long, value_name = "ASSET[:AMOUNT]")]
     price: Option<Quantity>,
     #[command(flatten)]
@@ -66,10 +66,10 @@ pub(crate) struct Give {
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("party").required(true).multiple(true)))]
 pub(crate) struct List {
-    /// Only those that this key has given
+    /// Only the allowances that this key has given
     #[arg(long, value_name = "KEY", value_parser = names::key, group = "party")]
     owner: Option<PublicKey>,
-    /// Only those that this key holds
+    /// Only the allowances that this key may use
     #[arg(long, value_name = "KEY", value_parser = names::key, group = "party")]
     spender: Option<PublicKey>,
     #[command(flatten)]
@@ -92,7 +92,7 @@ pub(crate) struct Drawn {
     /// Who gets the shares
     #[arg(long, value_name = "KEY", value_parser = TypedKey::parse)]
     to: TypedKey,
-    /// The amount, in the decimals of its class; an allowance for one share needs none
+    /// The amount, in the decimals of its class; leave it out if the allowance is for one share
     #[arg(long, value_parser = amounts::amount)]
     amount: Option<Amount>,
     #[command(flatten)]

@@ -49,8 +49,8 @@ pub(crate) struct Arguments {
     /// without this flag, each command makes a new asset
     #[arg(long)]
     idempotent: bool,
-    /// Id of the only chain that commits the asset, for --dry-run without a validator, or for an API key that may
-    /// only write [default: that of the validator]
+    /// Id of the chain on which the transaction is valid. Give it if the command cannot ask a validator: with
+    /// --dry-run offline, or with an API key that may only write [default: the validator's chain]
     #[arg(long, value_name = "ID", value_parser = chain_id)]
     chain: Option<ChainId>,
     #[command(flatten)]

@@ -27,7 +27,7 @@ const ROWS_HELD: usize = 100;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     asset: AssetName,
     /// Only transactions of this day or later
     #[arg(long, value_name = "DATE", value_parser = dates::moment)]

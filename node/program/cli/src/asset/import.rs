@@ -64,10 +64,10 @@ pub(crate) struct Arguments {
     /// The class of the assets
     #[arg(long, value_name = "NAME", value_parser = names::class)]
     class: Option<String>,
-    /// Import the new rows even if other rows were imported in another form
+    /// Skip the rows that were imported before with other values, flags or columns, and import the new rows
     #[arg(long)]
     skip_changed: bool,
-    /// Import these rows, also if they resemble assets that you have issued
+    /// Import these rows even if they resemble assets that you have issued
     #[arg(long, value_name = "ROWS", value_delimiter = ',')]
     again: Vec<RowRange>,
     #[command(flatten)]
@@ -89,7 +89,8 @@ pub(crate) struct Arguments {
     /// With --dry-run: show every row
     #[arg(long, requires = "dry_run")]
     all: bool,
-    /// With --dry-run: ask the ledger, and show only the rows that are not imported yet. --skip-changed does that too
+    /// With --dry-run: ask the ledger, and show only the rows that are not imported yet. --skip-changed has the same
+    /// effect on a dry run
     #[arg(long, requires = "dry_run")]
     new: bool,
     #[command(flatten)]

@@ -28,9 +28,10 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The asset: its id on its home ledger, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id on its home ledger, a name such as diamond/A-17, or the name of a class that has only one
+    /// asset
     asset: AssetName,
-    /// The amount, in the decimals of its class, or `all`; an asset of one share needs none
+    /// The amount, in the decimals of its class, or `all`; leave it out for an asset of one share
     #[arg(value_name = "AMOUNT", value_parser = amounts::portion)]
     shares: Option<Portion>,
     /// Another way to give AMOUNT

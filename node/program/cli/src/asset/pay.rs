@@ -54,7 +54,7 @@ pub(crate) struct Arguments {
     file: PathBuf,
     #[command(flatten)]
     signer: Signer,
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     #[arg(long, required_unless_present = "asset_column")]
     asset: Option<AssetName>,
     /// The column with the asset of each row, in place of --asset
@@ -69,13 +69,14 @@ pub(crate) struct Arguments {
     /// The column with a text that no other payment of yours has, such as an invoice number
     #[arg(long, value_name = "COLUMN", default_value = "reference", allow_hyphen_values = true)]
     reference_column: String,
-    /// Pay a file without references: each row once under this name, such as wages-2027-01
+    /// For a file without references: a name for the whole file, such as wages-2027-01. Each row is paid once under
+    /// that name
     #[arg(long, value_name = "NAME", conflicts_with = "reference_column", value_parser = batch::name)]
     batch: Option<String>,
     /// Pay only the rows with this value in a column; repeat it for further values or columns
     #[arg(long, value_name = "COLUMN=VALUE", allow_hyphen_values = true)]
     only: Vec<String>,
-    /// Pay these rows, also if they resemble paid ones or each other
+    /// Pay these rows even if they resemble each other, or rows that were paid before
     #[arg(long, value_name = "ROWS", value_delimiter = ',')]
     new: Vec<RowRange>,
     #[command(flatten)]

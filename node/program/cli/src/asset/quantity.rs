@@ -15,9 +15,9 @@ use crate::context::{
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Quantity {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     asset: AssetName,
-    /// The amount, in the decimals of its class; an asset of one share needs none
+    /// The amount, in the decimals of its class; leave it out for an asset of one share
     #[arg(value_parser = amounts::amount)]
     amount: Option<Amount>,
     /// The whole text as a name, if its last colon may be a part of the value.

@@ -23,7 +23,7 @@ pub(crate) struct Arguments {
     /// The transaction of the payment
     #[arg(value_name = "TX", value_parser = pasted::<TransactionId>)]
     payment: TransactionId,
-    /// The receiver that pays back, if the authority signs and the payment has several
+    /// If the authority signs and the payment has several receivers: the receiver whose part is returned
     #[arg(long, value_name = "KEY", value_parser = names::key)]
     owner: Option<PublicKey>,
     /// Further metadata, if the receiver signs: a JSON object, or @FILE

@@ -33,7 +33,7 @@ const HOLDERS_MAX: usize = 20_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct Arguments {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     asset: AssetName,
     /// Only the attestations that this key has signed
     #[arg(long, value_name = "PUBLICKEY", value_parser = names::key)]

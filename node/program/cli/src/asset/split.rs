@@ -34,7 +34,7 @@ pub(crate) struct Arguments {
     /// Data of a new asset: a JSON object, or @FILE; repeat it for up to 15
     #[arg(long, value_name = "JSON", required = true)]
     part: Vec<String>,
-    /// Class of the new assets [default: that of the retired one]
+    /// Class of the new assets [default: the class of the retired asset]
     #[arg(long, value_name = "NAME", value_parser = names::class)]
     class: Option<String>,
     /// Amount of each new asset; or repeat it, once for each --part [default: 1, if one share is retired]
@@ -45,7 +45,7 @@ pub(crate) struct Arguments {
     to: Option<Recipient>,
     #[command(flatten)]
     annotations: Annotations,
-    /// Metadata of the transfer that retires the asset; --metadata is that of the new ones
+    /// Metadata of the transfer that retires the asset; --metadata sets the metadata of the new assets
     #[arg(long, value_name = "JSON", default_value = "null")]
     retire_metadata: String,
     #[command(flatten)]

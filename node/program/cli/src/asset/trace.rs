@@ -12,9 +12,9 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     asset: AssetName,
-    /// List all that it was made from instead, the newest first
+    /// List the assets that this asset was made from, the newest first
     #[arg(long)]
     back: bool,
     #[command(flatten)]

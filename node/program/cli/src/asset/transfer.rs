@@ -41,18 +41,18 @@ pub(crate) struct Arguments {
 /// What changes hands.
 #[derive(Debug, Args)]
 pub(crate) struct Change {
-    /// The asset: its id, CLASS/VALUE of a unique field, or a CLASS with one asset
+    /// The asset: its id, a name such as diamond/A-17, or the name of a class that has only one asset
     #[arg(long)]
     asset: AssetName,
     /// New owner: an address, several joined by + that own it together, or '2 of KEY,KEY,KEY', with
     /// an optional :AMOUNT; repeat it for several outputs
     #[arg(long, value_name = "KEY[+KEY][:AMOUNT]", required = true)]
     to: Vec<Recipient>,
-    /// Amount for each --to without its own :AMOUNT, in the decimals of the class, or `all`; an asset of one
-    /// share needs none
+    /// Amount for each --to without its own :AMOUNT, in the decimals of the class, or `all`; leave it out for an
+    /// asset of one share
     #[arg(long, value_parser = amounts::portion)]
     amount: Option<Portion>,
-    /// Spend exactly this output; repeat it for several, from which the amount is taken in their order
+    /// Spend exactly this output; repeat it for several outputs, and the amount is taken from them in that order
     /// [default: as many unspent outputs as needed]
     #[arg(long, value_name = "TX:INDEX", value_parser = output_reference)]
     spend: Vec<OutputReference>,

@@ -50,7 +50,8 @@ pub(crate) struct Arguments {
     /// The certificate authority of an admin port under TLS, in PEM
     #[arg(long, env = "CAIRN_CA", value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// Succeed also if no validator is current, so that the backup may lack the last blocks
+    /// Succeed even if no validator can confirm that it has the latest block; the backup may then lack the last
+    /// blocks
     #[arg(long, env = "CAIRN_BACKUP_STALE")]
     stale: bool,
     #[command(flatten)]

@@ -21,7 +21,7 @@ pub(crate) struct Arguments {
     /// Keep the blocks up to this height [default: remove everything]
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX))]
     above: Option<u64>,
-    /// Remove nothing unless the backup is of this chain, and do not fail if it is gone already
+    /// Remove nothing unless the backup is of this chain, and do not fail if the backup is gone already
     #[arg(long, value_name = "ID")]
     chain: Option<String>,
     /// Confirm the deletion

@@ -21,7 +21,7 @@ pub(crate) struct Arguments {
     /// The genesis of the chain, which replaces a lost or damaged one [default: the genesis in the backup]
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// The last block to list; a file must end with it [default: all]
+    /// The last block that the new manifest lists; it must be the last block of a file [default: all]
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(0, u64::MAX))]
     to_height: Option<u64>,
 }

@@ -34,7 +34,7 @@ pub(crate) struct Source {
     /// The last block to read [default: all]
     #[arg(long, value_name = "HEIGHT", value_parser = number::within(1, u64::MAX), conflicts_with = "to_time")]
     to_height: Option<u64>,
-    /// Read the blocks up to this time, or of the whole day; without a zone it is UTC
+    /// Read the blocks up to this time, or up to the end of this day; without a zone, the time is in UTC
     #[arg(long, value_name = "TIME", value_parser = dates::moment)]
     to_time: Option<dates::Moment>,
     #[command(flatten)]

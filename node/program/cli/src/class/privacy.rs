@@ -20,7 +20,7 @@ pub(super) struct PrivacyFlags {
     /// Stop requiring that this field is sealed
     #[arg(long, value_name = "FIELD", value_delimiter = ',')]
     pub(super) no_seal: Vec<String>,
-    /// Who may erase data without an election; list all roles that may [default for a new class: nobody]
+    /// The roles that may erase data without an election; list all of them [default for a new class: nobody]
     #[arg(long, value_name = "WHO", value_delimiter = ',', ignore_case = true, value_parser = ["issuer", "owner", "administrator", "nobody"])]
     erasable_by: Vec<String>,
     /// The age at which the validators erase the data of a transaction, such as 90d, 6mo or 10y [default for a

@@ -21,7 +21,8 @@ pub(super) struct FixedFlags {
     /// Like --unique, for a field that an asset may lack
     #[arg(long, value_name = "FIELD", value_parser = field, group = "unique_fields")]
     unique_optional: Vec<String>,
-    /// How unique values are compared: exact; by their looks, so that values that look alike count as equal; or compact, which also ignores all spaces; without this flag, upper and lower case count as equal
+    /// How unique values are compared: `exact` compares every character, `looks` counts values that look alike as
+    /// equal, and `compact` also ignores all spaces. Without this flag, upper and lower case count as equal
     #[arg(long, value_name = "HOW", ignore_case = true, value_parser = ["exact", "looks", "compact"], requires = "unique_fields")]
     compare: Option<String>,
     /// Number of decimal places of amounts; it can never change
@@ -33,10 +34,11 @@ pub(super) struct FixedFlags {
     /// A numeric field, such as carat, whose total a split cannot increase
     #[arg(long, value_name = "PATH")]
     conserved_field: Option<String>,
-    /// Let the parts of a split have at most the amount that it retires
+    /// Refuse a split whose new assets together have more shares than it retires
     #[arg(long)]
     conserved_amounts: bool,
-    /// Let its attestations about keys admit them as the --receivers of other classes
+    /// Let other classes name this class in `--receivers attested:CLASS`, so that its attestations about keys decide
+    /// who may receive their assets
     #[arg(long)]
     admits: bool,
 }
@@ -51,8 +53,8 @@ pub(super) struct RegisterFlags {
     /// How many keys of the authority must sign [default for a new authority: all]
     #[arg(long, value_name = "N")]
     authority_threshold: Option<usize>,
-    /// The powers of the authority; list all that it has. A dropped power can never be granted again [default
-    /// for a new authority: all three]
+    /// The powers of the authority; list all of them. A power that you remove can never be granted again [default for
+    /// a new authority: all three]
     #[arg(long, value_name = "POWER", value_delimiter = ',', ignore_case = true, value_parser = ["freeze", "reassign", "withdraw", "nothing"])]
     authority_may: Vec<String>,
     /// Make each issuer an editor: only editors update and delete the records, whoever owns them
@@ -70,8 +72,9 @@ pub(super) struct RegisterFlags {
     /// Let each asset have a custodian besides its owner; see cairn custody
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     custody: Option<bool>,
-    /// Who may receive new assets: anybody; signing, for keys that sign too; or attested:CLASS, for keys with an
-    /// attestation in force of a class with --admits
+    /// Who may receive shares of new assets. `anybody` allows every key, and `signing` requires the receiver's
+    /// signature. `attested:CLASS` requires an attestation in force about the receiver, in a class that was declared
+    /// with --admits
     #[arg(long, value_name = "WHO", value_parser = receivers)]
     receivers: Option<Receivers>,
 }

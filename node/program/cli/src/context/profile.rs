@@ -91,7 +91,7 @@ pub(crate) struct Connection {
     /// Use only this shard of the list [default: the command finds the shard]
     #[arg(long, env = "CAIRN_SHARD", value_name = "NAME")]
     shard: Option<String>,
-    /// Accept old data from a validator that no quorum confirms, as in an outage
+    /// Accept answers that may be out of date, from a validator that cannot reach a quorum, as in an outage
     #[arg(long)]
     pub stale: bool,
     /// The certificate authority to trust instead of the public ones, in PEM

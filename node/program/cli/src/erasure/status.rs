@@ -31,7 +31,8 @@ pub(crate) struct Arguments {
     /// The id of an erasure, or of a transaction that it has erased [default: the newest erasure]
     #[arg(value_parser = pasted::<TransactionId>)]
     id: Option<TransactionId>,
-    /// Also check this observer, or the sinks in this validator: the URL of its API; its key is an entry of --api-key
+    /// URL of the API of an observer to check, or of a validator whose sinks to check. If that node needs an API key,
+    /// add the key to --api-key
     #[arg(long, visible_alias = "observer", value_name = "URL", value_parser = checked_url, value_delimiter = ',')]
     node: Vec<String>,
     /// Also check the sink that listens at this address (its --listen); with several shards, SHARD=ADDRESS
@@ -40,7 +41,8 @@ pub(crate) struct Arguments {
     /// Also check this backup, a directory or the URL of a bucket; repeat it for several
     #[arg(long, value_name = "PLACE")]
     backup: Vec<PathBuf>,
-    /// Fail unless every shard and the sinks in every node are checked and done too
+    /// Fail unless the command has also checked every shard and the sinks in every node, and all of them have erased
+    /// the data
     #[arg(long, conflicts_with = "validators_only")]
     all: bool,
     #[command(flatten)]

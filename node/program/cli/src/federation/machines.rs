@@ -44,12 +44,12 @@ pub(crate) struct Init {
 
 #[derive(Debug, Args)]
 pub(crate) struct Join {
-    /// The founding file; if members have sent back several copies, name all, and they are merged into the
-    /// first
+    /// The founding file; if members have sent back several copies, name all of them, and the command merges them
+    /// into the first
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// You are a member of a running chain, and have lost all but member.key: accept that the file has your
-    /// former consensus key or address, or lacks you
+    /// Return to a running chain after you have lost everything except member.key. The founding file may then have
+    /// your former consensus key or address, or may not list you at all
     #[arg(long)]
     returns: bool,
     #[command(flatten)]

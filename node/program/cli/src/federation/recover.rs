@@ -63,7 +63,7 @@ struct New {
     )]
     admin: Vec<Admin>,
     /// Leave out a validator that is gone for good or lies. Blocks that only this validator has are lost, even
-    /// acknowledged ones, and nothing stops it from voting. Repeat the flag or separate names by commas
+    /// acknowledged ones, and nothing stops that validator from voting. Repeat the flag or separate names by commas
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     without: Vec<String>,
     /// Give up a block that a remaining validator has precommitted, although a lost validator may have
@@ -84,7 +84,7 @@ enum Step {
     Sign(Sign),
     /// Continue the chain, once members with more than two thirds of the voting power have signed
     Apply {
-        /// The document; several copies, if members have signed apart
+        /// The document; several copies, if members have signed separate copies
         #[arg(required = true)]
         documents: Vec<PathBuf>,
         /// Admin port of a validator; of several, the first that answers is used

@@ -27,7 +27,8 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub(crate) struct Replace {
-    /// Key file of the successor, which is written if it does not exist; or a signer file with `address`
+    /// File of the new key. If the file does not exist, the command generates the key and writes it. A signer file
+    /// must have the field `address`
     #[arg(long, value_name = "FILE")]
     successor: PathBuf,
     #[command(flatten)]

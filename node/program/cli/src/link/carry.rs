@@ -37,12 +37,12 @@ pub(crate) struct Carry {
     /// How long to wait for the moves that were open at the start
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = deadline::duration)]
     timeout: u64,
-    /// Deliver again the settled moves whose arrival a restore has undone, and not the open moves. This needs a
+    /// In place of the open moves, deliver again the settled moves whose arrival a restore has undone. This needs a
     /// node of each ledger that has all blocks, and takes no --timeout
     #[arg(long, conflicts_with = "timeout")]
     lost: bool,
-    /// With --lost: confirm that the restored ledger has every link that was elected in its lost blocks, or
-    /// that none was. Otherwise shares can exist twice
+    /// With --lost: confirm that the restored ledger has every link that was elected in its lost blocks, or that no
+    /// link was elected in them. If that is not true, shares can exist twice
     #[arg(long, requires = "lost", conflicts_with = "timeout")]
     no_lost_links: bool,
     #[command(flatten)]

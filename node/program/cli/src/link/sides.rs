@@ -32,7 +32,7 @@ pub(crate) struct BothSides {
     /// The certificate authority of the other ledger, in PEM
     #[arg(long, value_name = "FILE")]
     other_ca: Option<PathBuf>,
-    /// API keys for the other ledger, in the form of --api-key, which is never sent there
+    /// API keys for the other ledger, in the same form as --api-key; the keys in --api-key are never sent there
     #[arg(long, env = "CAIRN_OTHER_API_KEY", value_name = "KEY", hide_env_values = true)]
     other_api_key: Option<Secret>,
     #[command(flatten)]

@@ -35,8 +35,8 @@ pub(crate) struct Arguments {
     /// Port of the observer's API; the next two ports are for streams and administration
     #[arg(long, default_value_t = 9974, value_parser = clap::value_parser!(u16).range(1..=65533))]
     base_port: u16,
-    /// Serve other machines, which reach it under this name: makes a certificate, a first API key and a profile
-    /// [default: only this machine, without a key]
+    /// Serve other machines; give the host name under which they reach the observer. The command then makes a
+    /// certificate, a first API key and a profile [default: only this machine, without a key]
     #[arg(long, value_name = "HOST", value_delimiter = ',', value_parser = first_access::host)]
     host: Vec<String>,
     #[command(flatten)]

@@ -25,7 +25,7 @@ pub(crate) struct Arguments {
     /// Your trust file, or the genesis of the chain that you trust
     #[arg(long, visible_alias = "trust", value_name = "FILE")]
     genesis: PathBuf,
-    /// Succeed also if the transaction turns out to be committed
+    /// Succeed even if the transaction turns out to be committed
     #[arg(long)]
     allow_committed: bool,
     #[command(flatten)]

@@ -28,13 +28,13 @@ pub(crate) struct Expected {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Kind {
-    /// The receipt's block has committed it.
+    /// The receipt's block has committed the transaction.
     Committed,
     /// This attempt was refused, but not as a duplicate.
     Refused,
-    /// It was refused after its deadline, so it is never committed.
+    /// The transaction was refused after its deadline, so it can never be committed.
     Expired,
-    /// It was refused because an earlier block has committed it.
+    /// The transaction was refused because an earlier block has committed it.
     Duplicate,
 }
 

@@ -62,9 +62,10 @@ pub(crate) struct Arguments {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Expected {
-    /// It was attached, and nothing that has it is withdrawn, retired, deleted, expired, frozen or unchecked.
+    /// The file was attached, and no asset or attestation with the file is withdrawn, retired, deleted, expired,
+    /// frozen or unchecked.
     InForce,
-    /// It was attached, whatever has happened since.
+    /// The file was attached, whatever has happened since.
     Attached,
 }
 

@@ -40,7 +40,8 @@ pub(crate) struct Arguments {
     /// The path and query, or the URL, that the read must answer
     #[arg(long, value_name = "PATH", value_parser = question)]
     question: Option<Question>,
-    /// Accept a question about an earlier block; height and age are then those of the signatures
+    /// Accept a read of the state at an earlier block; --min-height and --max-age then apply to the validators'
+    /// signatures
     #[arg(long)]
     allow_past: bool,
     /// Accept a list without its first or last pages, or whose filter could not see erased or sealed rows

@@ -19,7 +19,7 @@ pub(crate) struct TableFlags {
     /// The column with the amount of each asset
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     pub(crate) amount_column: Option<String>,
-    /// What to do with an apostrophe before =, +, - or @, if the file is no export of Cairn
+    /// What to do with an apostrophe before =, +, - or @, if Cairn has not written the file
     #[arg(long, value_parser = one_of(APOSTROPHES))]
     apostrophes: Option<Apostrophes>,
     #[command(flatten)]
@@ -29,13 +29,15 @@ pub(crate) struct TableFlags {
 /// The flags of every command that reads a table.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ReadingFlags {
-    /// Put a column into this field, with dots between levels and "a.b" for a name with dots; without PATH, leave the column out
+    /// Put a column into the field at PATH, such as bicycle.serial. Quote a name that contains dots, as in "a.b". An
+    /// empty PATH leaves the column out
     #[arg(long, value_name = "COLUMN=PATH", allow_hyphen_values = true)]
     field: Vec<String>,
-    /// Keep the values of this column as text, also if they look like numbers
+    /// Keep the values of this column as text, even if they look like numbers
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     text: Vec<String>,
-    /// Take the values of this column as numbers, also if they look like identifiers, or have a currency or parentheses
+    /// Take the values of this column as numbers, even if they look like identifiers, or have a currency or
+    /// parentheses
     #[arg(long, value_name = "COLUMN", allow_hyphen_values = true)]
     number: Vec<String>,
     /// Take the targets of the links in this column, in place of their texts
@@ -47,8 +49,8 @@ pub(crate) struct ReadingFlags {
     /// The decimal mark, if the file is ambiguous
     #[arg(long, value_parser = one_of(DECIMALS))]
     decimal: Option<Decimal>,
-    /// The order of dates, if the file does not show it: year-month-day, day-month-year or month-day-year. Years of two
-    /// digits are the hundred from YEAR on
+    /// The order of dates, if the file does not show it: year-month-day, day-month-year or month-day-year. A year of
+    /// two digits is taken to lie in the hundred years that begin with YEAR
     #[arg(long, value_name = "[COLUMN=]ORDER[,YEAR]", allow_hyphen_values = true)]
     date: Vec<StatedOrder>,
     /// The row with the names of the columns, if the file does not show it
@@ -57,13 +59,13 @@ pub(crate) struct ReadingFlags {
     /// No row has names: the columns are called "column 1", "column 2" and so on
     #[arg(long, conflicts_with = "header")]
     no_header: bool,
-    /// The last row to read, if others follow, such as totals
+    /// The last row to read, if other rows follow it, such as totals
     #[arg(long, value_name = "ROW", value_parser = number::within(1, u64::MAX))]
     last: Option<u64>,
     /// Leave out these rows, such as 5,9-12
     #[arg(long, value_name = "ROWS", value_delimiter = ',')]
     skip: Vec<RowRange>,
-    /// Read these rows, also if they look like totals or notes
+    /// Read these rows even if they look like totals or notes
     #[arg(long, value_name = "ROWS", value_delimiter = ',')]
     keep: Vec<RowRange>,
     /// Whether to skip or keep the hidden rows and columns of a workbook

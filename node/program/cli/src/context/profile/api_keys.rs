@@ -11,7 +11,7 @@ use crate::context::client::failure;
 #[derive(Clone, Debug, Default, Args)]
 #[group(skip)]
 pub(crate) struct KeyFlags {
-    /// API keys, as URL=KEY,URL=KEY; with one URL, also the bare key. Set them in the environment or the
+    /// API keys, as URL=KEY,URL=KEY; with a single URL, the key alone is enough. Set them in the environment or the
     /// profile, since other users can see flags in the list of processes
     #[arg(long, env = "CAIRN_API_KEY", value_name = "KEY", hide_env_values = true)]
     api_key: Option<Secret>,
