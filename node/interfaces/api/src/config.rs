@@ -79,25 +79,25 @@ pub struct ApiSection {
     access_log: Option<bool>,
     /// Whether the node serves the explorer, its web pages, at `/explorer`. [default: `true`]
     explorer: Option<bool>,
-    /// Whether it serves the page `/explorer/try`, on which people sign and send transactions. This does not
+    /// Whether the node serves the page `/explorer/try`, on which people sign and send transactions. This does not
     /// change who may write through the API. [default: `true`]
     explorer_try: Option<bool>,
-    /// URL of the event stream that API v1 tells its clients. By default it has the host of the request. Behind
-    /// a proxy it follows `Forwarded`, `X-Forwarded-Host` and `X-Forwarded-Proto`, with `wss` for `https`.
-    /// [default: from the request]
+    /// The URL of the event stream, as API v1 gives it to clients. By default the URL has the host of the request.
+    /// Behind a proxy the URL follows `Forwarded`, `X-Forwarded-Host` and `X-Forwarded-Proto`, with `wss` for
+    /// `https`. [default: from the request]
     advertised_streams_url: Option<String>,
-    /// Rights of clients without a key or token: `"read"`, `"write"`. Outside loopback or behind a proxy, a node
-    /// needs this key, `api.keys`, `api.oidc` or `api.public_classes`. [default: both for its own machine; none
-    /// with one of those three]
+    /// Rights of clients without a key or token: `"read"`, `"write"`. A node that listens outside loopback, or is
+    /// behind a proxy, needs this setting, `api.keys`, `api.oidc` or `api.public_classes`. [default: both rights for
+    /// programs on the node's machine; no rights if one of those three is set]
     anonymous: Option<Vec<String>>,
     /// Ids of up to 64 classes whose assets everybody may read, with the holders, amounts and metadata of their
     /// transactions. [default: `[]`]
     public_classes: Option<Vec<String>>,
-    /// Whether keys and tokens may come over plain HTTP outside loopback, as behind a proxy that ends TLS.
-    /// Otherwise they need `api.tls` there. [default: `false`]
+    /// Whether keys and tokens may come over plain HTTP outside loopback, as behind a proxy that ends TLS. With
+    /// `false`, a node that accepts keys or tokens outside loopback needs `api.tls`. [default: `false`]
     plaintext: Option<bool>,
-    /// Host names that are answered, beside `localhost`, IP addresses and the names in the certificate; `"*"`
-    /// for all. Other names get 403 `ORIGIN_FORBIDDEN`. [default: `[]`]
+    /// Host names under which the node answers, in addition to `localhost`, IP addresses and the names in its
+    /// certificate; `"*"` allows all. A request for another name gets 403 `ORIGIN_FORBIDDEN`. [default: `[]`]
     hosts: Option<Vec<String>>,
     /// Networks, such as `"10.0.0.0/8"`, whose header `X-Forwarded-For` is trusted. [default: `[]`]
     trusted_proxies: Option<Vec<String>>,
@@ -115,30 +115,30 @@ pub struct ApiSection {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct LimitsSection {
-    /// Connections on both API ports. The process raises its limit of file descriptors up to `ulimit -Hn`; if
-    /// that is too low, it logs how many connections are possible. [default: `16384`]
+    /// Maximum number of connections on both API ports together. The process raises its limit of file descriptors up
+    /// to `ulimit -Hn`; if that is too low, it logs how many connections are possible. [default: `16384`]
     connections: Option<usize>,
-    /// Requests in progress; further requests get the status 429. [default: `8192`]
+    /// Maximum number of requests in progress; further requests get the status 429. [default: `8192`]
     requests: Option<usize>,
-    /// Size of a request head; a larger head gets the status 431. [default: `16384`]
+    /// Maximum size of a request head; a larger head gets the status 431. [default: `16384`]
     head_bytes: Option<usize>,
-    /// Number of headers in a request; more get the status 431. [default: `100`]
+    /// Maximum number of headers in a request; a request with more gets the status 431. [default: `100`]
     headers: Option<usize>,
-    /// Size of a request body; a larger body gets the status 413. API v1 never accepts more than 1 MiB. A gateway's
-    /// default is 16 MiB, which only its events may have.
-    /// [default: `4194304` (4 MiB)]
+    /// Maximum size of a request body; a larger body gets the status 413. API v1 never accepts more than 1 MiB. A
+    /// gateway's default is 16 MiB, but only its route `/v1/events` accepts bodies of that size. [default: `4194304`
+    /// (4 MiB)]
     body_bytes: Option<usize>,
     /// Time for a TLS handshake, and for a request head after its first byte. [default: `30`]
     head_timeout_s: Option<u64>,
-    /// Time after which a connection without a request is closed. It must be longer than the idle timeout of a
-    /// load balancer, which otherwise answers 502 now and then. AWS has 60 by default, and Google 600.
-    /// [default: `620`]
+    /// Time after which a connection without a request is closed. It must be longer than the idle timeout of a load
+    /// balancer, which otherwise answers 502 now and then. By default, that timeout is 60 seconds on AWS and 600 on
+    /// Google Cloud. [default: `620`]
     idle_timeout_s: Option<u64>,
     /// Time for a request body after its head; a slower body gets the status 408. [default: `10`]
     body_timeout_s: Option<u64>,
-    /// Time for a whole request, including its body and the wait for a decision; then it gets 503
-    /// `REQUEST_TIMEOUT`. A stream only has to begin within it. The wait for a decision ends earlier by itself:
-    /// after 30 s, or in API v1 after 10 s. [default: `60`]
+    /// Time for a whole request, including its body and the wait for a decision; a slower request gets 503
+    /// `REQUEST_TIMEOUT`. A stream only has to begin within this time. The wait for a decision ends earlier by
+    /// itself: after 30 s, or in API v1 after 10 s. [default: `60`]
     request_timeout_s: Option<u64>,
     /// A connection is closed when its client reads nothing of the answer for this long. [default: `30`]
     write_timeout_s: Option<u64>,
@@ -147,8 +147,8 @@ struct LimitsSection {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CorsSection {
-    /// Web pages that may call the API, written as browsers do: `"https://app.example"`; `["*"]` for all. Other
-    /// pages than these and the node's own get 403 `ORIGIN_FORBIDDEN`. [default: `[]`]
+    /// Origins of the web pages that may call the API, such as `"https://app.example"`; `["*"]` allows all. The
+    /// node's own pages are always allowed, and all others get 403 `ORIGIN_FORBIDDEN`. [default: `[]`]
     origins: Option<Vec<String>>,
 }
 
@@ -173,10 +173,10 @@ struct OidcSection {
     jwks_url: Option<String>,
     /// File with the issuer's keys, in place of discovery. It is read again when it changes.
     jwks_file: Option<PathBuf>,
-    /// Certificates (PEM) of the authorities for the issuer. [default: the public authorities]
+    /// The certificate authorities (PEM) to trust for connections to the issuer. [default: the public authorities]
     ca_file: Option<PathBuf>,
-    /// Accepted algorithms, of `ES256 ES384 EdDSA PS256 PS384 PS512 RS256 RS384 RS512`. Algorithms with a
-    /// shared secret are not supported. [default: all of these]
+    /// Accepted algorithms, out of `ES256 ES384 EdDSA PS256 PS384 PS512 RS256 RS384 RS512`. Algorithms with a shared
+    /// secret are not supported. [default: all of these]
     algorithms: Option<Vec<String>>,
     /// Tolerated difference between the clocks; at most 600. [default: `30`]
     leeway_s: Option<u64>,
@@ -191,8 +191,9 @@ struct OidcSection {
     /// Any of these scopes grants the right to write. If the list is empty, no token has that right.
     /// [default: `[]`]
     write: Option<Vec<String>>,
-    /// For each scope, the ids of the classes that it may read, as in `{ "stones:read" = ["9f2c…"] }`. It needs
-    /// `read`. [default: none]
+    /// For each scope, the ids of the classes that it may read, as in `{ "stones:read" = ["9f2c…"] }`.
+    /// `api.oidc.read` must then list other scopes, because otherwise every valid token reads everything. [default:
+    /// none]
     classes: Option<BTreeMap<String, Vec<String>>>,
 }
 

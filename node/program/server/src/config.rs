@@ -232,7 +232,7 @@ pub struct Overrides {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ConfigFile {
-    /// Name of this node in the federation: 1 to 63 of `a-z`, `0-9` and `-`.
+    /// Name of this node in the federation: 1 to 63 characters out of `a-z`, `0-9` and `-`.
     name: String,
     /// Directory for the consensus key, the signing state, blocks and log. It must not be lost.
     data: PathBuf,
@@ -249,16 +249,14 @@ struct ConfigFile {
     listen: WrittenListen,
     #[serde(default)]
     api: cairn_api::config::ApiSection,
-    /// The mesh address of each other validator, as `NAME = "host:port"`. The host is resolved at each attempt
-    /// to connect, so a validator can move. If an election has given it another address, both are tried in
-    /// turn, the elected address first. `addresses.toml`, beside `federation.members` or else beside this file,
-    /// adds addresses in the same form without a restart. A validator announces its own line there to its peers.
+    /// The [address](#addresses-of-peers) at which this node connects to each other validator, as `NAME =
+    /// "host:port"`.
     #[serde(default)]
     peers: BTreeMap<String, toml::Value>,
     #[serde(default)]
     federation: FederationSection,
-    /// The ordered log: `"raft"`, `"tikv"`, `"direct"` for none, or `"memory"` for a chain
-    /// of one validator. [default: `"raft"`]
+    /// The log that orders transactions: `"raft"`, `"tikv"`, `"direct"` for none, or `"memory"` for a chain of one
+    /// validator. [default: `"raft"`]
     #[serde(default)]
     order: Option<OrderKind>,
     /// How long a proposer waits for the ordered log: 1 to 500. [default: `50`]
@@ -279,13 +277,13 @@ struct ConfigFile {
     #[serde(default)]
     accounts: WrittenAccounts,
     retention: Option<cairn_pruning::RetentionSection>,
-    /// Memory for the filters of the main index: 16 to 1,048,576. A million transfers need 4 MiB, and what does not
-    /// fit is read from the disk. [default: `128`]
+    /// Memory in MiB for the filters of the main index: 16 to 1,048,576. A million transfers need 4 MiB, and what
+    /// does not fit is read from the disk. [default: `128`]
     index_memory_mib: Option<u64>,
     /// Whether this node keeps the search index. [default: `true`]
     search: Option<bool>,
-    /// Names of the nodes that keep the search index, for a file that several nodes share. `search` takes
-    /// precedence. [default: all nodes]
+    /// Names of the nodes that keep the search index, for a configuration file that several nodes share. If `search`
+    /// is set, it takes precedence. [default: all nodes]
     search_on: Option<Vec<String>>,
     /// URL of an API with the search index, to which a node without the index refers its clients.
     search_url: Option<String>,
@@ -312,7 +310,8 @@ struct ConfigFile {
 #[derive(Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FederationSection {
-    /// File with the validators that this organisation wants. Without it, the member votes by command.
+    /// File that lists the validators that this member wants in the federation. Without this file, the member votes
+    /// with `cairn federation`.
     members: Option<PathBuf>,
     /// File with a table `[observers]` of `NAME = "PUBLICKEY"`, read every second. The validator admits these
     /// observers, and revokes a key whose entry is removed. [default: `observers.toml` beside
@@ -327,12 +326,13 @@ struct FederationSection {
     /// Who approves a recovery after the loss of a quorum: `"manual"` for the member, by a command, or
     /// `"automatic"` for the validator itself, once all validators are connected. [default: `"manual"`]
     recover: Option<Approval>,
-    /// The observers whose forwarded transactions this validator accepts without an API key: public keys, names
-    /// of observers that this member has admitted, or `"*"` for all of those. [default: `[]`]
+    /// The observers whose forwarded transactions this validator accepts without an API key: public keys, names of
+    /// observers that this member has admitted, or `"*"` for all observers that this member has admitted. [default:
+    /// `[]`]
     #[serde(default)]
     observer_writes: Vec<String>,
-    /// The rate at which this validator sends blocks to the observers of one member; at least 1. [default:
-    /// `32`]
+    /// The rate in MiB a second at which this validator sends blocks to the observers of one member; at least 1.
+    /// [default: `32`]
     observer_mib_per_second: Option<u32>,
 }
 
@@ -353,8 +353,8 @@ struct WrittenListen {
     api: Option<String>,
     /// The second port for event streams, which BigchainDB clients use. [default: `"127.0.0.1:9985"`]
     api_events: Option<String>,
-    /// The admin port: health, metrics, status, blocks and recovery. Only blocks need a key. [default:
-    /// `"127.0.0.1:9986"`]
+    /// The admin port: health, metrics, status, blocks and recovery. Only requests for blocks need an API key.
+    /// [default: `"127.0.0.1:9986"`]
     admin: Option<String>,
     /// The mesh port, to which other validators connect. [default: `"127.0.0.1:9987"`]
     mesh: Option<String>,
@@ -363,8 +363,8 @@ struct WrittenListen {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenMempool {
-    /// Capacity of the mempool in transactions. Clients with few waiting transactions can use a quarter more.
-    /// [default: `50000`]
+    /// Capacity of the mempool in transactions. A further quarter of this number is open only to clients that have
+    /// few waiting transactions. [default: `50000`]
     transactions: Option<usize>,
     /// Capacity of the mempool in bytes; at least 65,536. [default: `67108864` (64 MiB)]
     bytes: Option<usize>,
@@ -384,8 +384,8 @@ struct WrittenStreams {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenAccounts {
-    /// Whether the index of accounts follows the chain all the time. Otherwise it does so for a minute after
-    /// each request, and a later request waits until the index has caught up. [default: `false`]
+    /// Whether the index of accounts follows the chain all the time. With `false`, the index follows the chain only
+    /// for a minute after each request, and a later request waits until the index has caught up. [default: `false`]
     #[serde(default)]
     always_current: bool,
 }
@@ -404,9 +404,10 @@ struct WrittenJoin {
     /// Whether a node that lacks most of a large ledger joins from a snapshot. With `false` it executes all
     /// blocks. [default: `true`]
     snapshot: Option<bool>,
-    /// The number of outputs, spent or not, from which a ledger counts as large. [default: `100000`]
+    /// The number of outputs, spent or not, from which a ledger counts as large for `join.snapshot`. [default:
+    /// `100000`]
     min_outputs: Option<u64>,
-    /// A trust file. The node refuses a chain that does not pass through its checkpoint and recoveries.
+    /// A trust file. The node refuses a chain that lacks the checkpoint or one of the recoveries in this file.
     trust: Option<PathBuf>,
 }
 

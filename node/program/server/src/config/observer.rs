@@ -27,8 +27,8 @@ pub(super) struct ObserverSection {
     /// The observer answers a read if a quorum has confirmed its latest block within this time: 500 to
     /// 86,400,000. With 0 it asks a quorum for each read. [default: `0`]
     max_staleness_ms: Option<u64>,
-    /// Whether the observer also answers reads when it is not current. It does not report itself as ready then.
-    /// [default: `false`]
+    /// Whether the observer also answers reads when no quorum has confirmed its latest block. The observer does not
+    /// report itself as ready during that time. [default: `false`]
     #[serde(default)]
     stale_reads: bool,
 }

@@ -83,8 +83,8 @@ pub(super) struct TikvSection {
     /// Endpoints of PD, such as `["pd-0:2379", "pd-1:2379"]`. List all members, because one endpoint of the
     /// list must answer.
     pd: Vec<String>,
-    /// Every key in TiKV begins with this prefix and a slash: `a-z`, `0-9` and `-`. Each federation on one TiKV
-    /// needs its own. [default: `"cairn"`]
+    /// Every key in TiKV begins with this prefix and a slash: `a-z`, `0-9` and `-`. Federations that share a TiKV
+    /// cluster need different prefixes. [default: `"cairn"`]
     #[serde(default)]
     prefix: Option<String>,
     #[serde(default)]
@@ -93,28 +93,28 @@ pub(super) struct TikvSection {
     /// where TiDB does that already. [default: `true`]
     #[serde(default)]
     collect_garbage: Option<bool>,
-    /// Whether they advance it even though another program has registered as the garbage collector. [default:
-    /// `false`]
+    /// Whether the validators advance the safe point even though another program has registered as the garbage
+    /// collector. [default: `false`]
     #[serde(default)]
     replace_collector: bool,
     /// The keyspace, such as `"DEFAULT"`. Set it if, and only if, TiKV has `storage.api-version = 2`.
     keyspace: Option<String>,
-    /// How much of the indexes the volume keeps with `store = "tikv"`; the rest is read from TiKV. [default: a
-    /// quarter of the volume; all, if an earlier release began the store]
+    /// With `store = "tikv"`: how many MiB of the indexes the node keeps on its volume. It reads the rest from TiKV.
+    /// [default: a quarter of the volume; all, if an earlier release began the store]
     cache_mib: Option<u64>,
     /// The file in which a validator keeps the key that opens its data in TiKV after the loss of its volume. Choose
     /// a writable directory on another disk. [default: `NAME.CHAIN.resume-key` beside `member_key`, if that directory
     /// is writable and outside `data`]
     resume_key_file: Option<PathBuf>,
-    /// The Kubernetes Secret that keeps this key instead, in the pod's namespace. The pod's service account must be
-    /// allowed to `get` and `patch` it. Each ledger needs its own.
+    /// In place of `tikv.resume_key_file`: the Kubernetes Secret that keeps the resume key, in the pod's namespace.
+    /// The pod's service account must be allowed to `get` and `patch` it. Each ledger needs its own Secret.
     resume_key_secret: Option<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct TlsSection {
-    /// Certificates (PEM) of the authorities of PD and TiKV.
+    /// The certificate authorities (PEM) to trust for connections to PD and TiKV.
     ca_file: PathBuf,
     /// This node's client certificate.
     certificate_file: PathBuf,

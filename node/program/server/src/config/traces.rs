@@ -35,7 +35,7 @@ pub(super) struct TracesSection {
     /// Whether the headers may go to another machine over `http://`, in clear. `CAIRN_PLAINTEXT=true` allows it
     /// too. [default: `false`]
     plaintext: Option<bool>,
-    /// Certificates (PEM) of the authorities for the collector. [default: the public authorities]
+    /// The certificate authorities (PEM) to trust for connections to the collector. [default: the public authorities]
     ca_file: Option<PathBuf>,
 }
 
