@@ -1,8 +1,8 @@
 """Measures what a gateway's feed of movements costs, in processor time, disk and memory.
 
-Usage: CAIRN=PATH/TO/cairn PYTHONPATH=../backup python3 feed_cost.py ACCOUNTS
+Usage: CAIRN=PATH/TO/cairn PYTHONPATH=../backup python3 feed_cost.py ACCOUNTS PAYMENTS
 
-One account pays each of the others five times, so each account adds ten movements.
+One account makes so many payments to each of the others, whose number is a multiple of 100.
 """
 
 import json
@@ -14,7 +14,6 @@ from functools import partial
 from gateways import BASE_PORT, Caller, Json, Ledger, Replica, configure, request
 from rate import processor_seconds
 
-PAYMENTS_EACH = 5
 REPEATS = 20
 
 
@@ -32,16 +31,16 @@ def all_sums(port: int) -> None:
         page = get(port, f"{path}&cursor={page['next']}")
 
 
-def measure(stack: ExitStack, accounts: int) -> dict[str, object]:
+def measure(stack: ExitStack, accounts: int, payments: int) -> dict[str, object]:
     ledger, config = Ledger(stack, BASE_PORT, 1), configure(stack)
     replica = Replica(stack, config, BASE_PORT + 10, ledger.urls)
     api = Caller(replica.port)
-    asset = api.create("bank", str(accounts * PAYMENTS_EACH))
-    for number in range(PAYMENTS_EACH):
+    asset = api.create("bank", str(accounts * payments))
+    for number in range(payments):
         for first in range(0, accounts, 100):
             payment = {"asset": asset, "from": "bank", "amount": "1", "metadata": {"reference": f"{number}-{first}"}}
             transfers = [payment | {"to": f"customers:{at}"} for at in range(first, first + 100)]
-            api.post("writes", {"writes": [{"transfer": it} for it in transfers]})
+            api.post("writes", {"atomic": True, "writes": [{"transfer": it} for it in transfers]})
 
     def restart() -> None:
         replica.stop()
@@ -62,7 +61,7 @@ def measure(stack: ExitStack, accounts: int) -> dict[str, object]:
         return partial(get, replica.port, path)
 
     restart()
-    figures: dict[str, object] = {"movements": 2 * PAYMENTS_EACH * accounts + 1, "idle MiB": replica.peak_mebibytes()}
+    figures: dict[str, object] = {"movements": 2 * payments * accounts + 1, "idle MiB": replica.peak_mebibytes()}
     figures["build ms"] = cost(page("movements?cursor=now"))
     figures["peak MiB"] = replica.peak_mebibytes()
     restart()
@@ -79,4 +78,4 @@ def measure(stack: ExitStack, accounts: int) -> dict[str, object]:
 
 if __name__ == "__main__":
     with ExitStack() as resources:
-        print(json.dumps(measure(resources, int(sys.argv[1])), indent=1))
+        print(json.dumps(measure(resources, *map(int, sys.argv[1:])), indent=1))

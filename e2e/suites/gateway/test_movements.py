@@ -470,5 +470,10 @@ class Shards(Case):
         for total in api.get("balances")["items"]:
             amounts = [Decimal(amount) for _, amount in listed(api, f"asset={total['asset_id']}")]
             self.assertEqual(sum(amounts), Decimal(total["amount"]))
+        sums = api.get("balances")["items"]
+        api.post("accounts/late/erase-name", {"leave_shares": True})
+        fresh = Caller(ShardedReplica(self.stack, self.config, PORT + 12, ledger.list).port)
+        self.assertCountEqual([row["id"] for row in follow(fresh)[0]], [row["id"] for row in seen])
+        self.assertEqual(fresh.get("balances")["items"], sums)
         ledger.validators[1].stop()
         self.assertEqual(api.ask("GET", "movements").status, 503)
