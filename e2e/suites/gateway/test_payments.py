@@ -145,6 +145,12 @@ class Payments(unittest.TestCase):
             self.assertEqual(self.shop.ask("POST", path, body).problem, (403, "FORBIDDEN", field))
         self.shop.post("splits", split)
 
+    def test_a_revocation_has_metadata(self) -> None:
+        said = self.api.post("attestations", {"issuer": "lab", "about": "mill", "data": {"ok": 1}})
+        body = {"issuer": "lab", "metadata": {"why": "wrong"}}
+        revoked = self.api.post(f"attestations/{said['asset_id']}/revoke", body)
+        self.assertEqual(self.api.get(f"transactions/{revoked['transaction_id']}")["metadata"], {"why": "wrong"})
+
     def test_only_its_issuer_revokes_an_attestation_and_only_once(self) -> None:
         asset = self.api.create("lab", "1", files=[FILE])
         said = self.api.post(

@@ -110,7 +110,14 @@ impl Client {
             return known.map(|(name, version)| self.version_of(asset, &name, version)).transpose();
         }
         // The id of an asset proves the name and the version in its CREATE.
-        let (class, has_create) = match self.origin(asset) {
+        let origin = match self.origin(asset) {
+            // The revocation of an attestation can have metadata too.
+            Err(Error::Terms(cause)) if matches!(*cause, TermsError::NoShares(_)) => {
+                Ok(self.origin_of_attestation(asset)?.ok_or(Error::Terms(cause))?)
+            }
+            origin => origin,
+        };
+        let (class, has_create) = match origin {
             Err(error) if error.allows_state() => {
                 (self.class_from_state(asset)?, error.is_pruned())
             }
