@@ -92,6 +92,22 @@ for (const [name, source] of [['bill', 'its schema'], ['plain', 'its values']]) 
   })
 }
 
+test('a file that may lack rows is saved only after a warning, and its name says so', async () => {
+  const page = await visit('classes/plain')
+  await page.getByLabel('Field').selectOption('sent')
+  await page.getByLabel('Comparison').selectOption('is more than')
+  await page.getByLabel('Value').fill('2027-01-01')
+  await page.getByRole('button', { name: 'Download as CSV' }).click()
+  await page.getByText('Nothing was downloaded').waitFor({ timeout: 10_000 })
+  await assertFitsAndIsAccessible(page)
+  const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download as CSV anyway' }).click()])
+  assert.match(file.suggestedFilename(), /^INCOMPLETE-plain-\d+\.csv$/)
+  assert.equal((await fetch(`${withCondition('plain', 'asset.due < "31.01.2027"')}&format=csv`)).status, 400)
+  const whole = await fetch(`${root}/explorer/classes/plain?format=partial-csv`)
+  assert.match(whole.headers.get('content-disposition'), /"plain-\d+\.csv"/)
+  await leave(page)
+})
+
 test('a value with two meanings or none is refused with an example, and stays in the form', async () => {
   const page = await visit('classes/plain')
   for (const [field, value, example] of [

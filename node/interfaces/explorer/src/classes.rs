@@ -142,32 +142,39 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiE
     let height = resolve_height(api, parameters.height("as_of")?).await?;
     let table = Table::of(name.clone(), &parameters)?;
     let table = reader::read(api, height, move |reader| table.checked(reader)).await?;
-    let is_refused = table.is_refused();
-    match parameters.text("format").filter(|_| !is_refused) {
-        None => {
-            let has_totals = number.is_none() && parameters.text("after").is_none();
-            let totals = if has_totals {
-                crate::totals::of_class(api, &name, height).await?
-            } else {
-                html! {}
-            };
-            let page = reader::page(api, height, move |reader| {
-                page(reader, &name, number, (&totals, &table))
+    let table = Arc::new(table);
+    let format = parameters.text("format");
+    if let Some(format) = format.filter(|_| !table.is_refused()) {
+        if !["csv", table::PARTIAL_CSV].contains(&format) {
+            return Err(ApiError::Parameter {
+                name: "format",
+                text: "must be `csv` or `partial-csv`",
             });
-            let mut response = respond(api, Ok(page.await?));
-            if is_refused {
-                *response.status_mut() = StatusCode::BAD_REQUEST;
-            }
-            Ok(response)
         }
+        let table = Arc::clone(&table);
+        let (text, is_partial) =
+            reader::read(api, height, move |reader| table::csv_text(reader, &table)).await?;
         // Only the name of a class gets as far as the name of the file.
-        Some("csv") => {
-            let text =
-                reader::read(api, height, move |reader| table::csv_text(reader, &table)).await?;
-            Ok(csv_file(&name, height, text))
+        if !is_partial {
+            return Ok(csv_file(&name, height, text));
+        } else if format == table::PARTIAL_CSV {
+            return Ok(csv_file(&format!("INCOMPLETE-{name}"), height, text));
         }
-        Some(_) => Err(ApiError::Parameter { name: "format", text: "must be `csv`" }),
     }
+    let is_refused = table.is_refused() || format.is_some();
+    let has_totals = number.is_none() && parameters.text("after").is_none();
+    let totals = if has_totals {
+        crate::totals::of_class(api, &name, height).await?
+    } else {
+        html! {}
+    };
+    let page =
+        reader::page(api, height, move |reader| page(reader, &name, number, (&totals, &*table)));
+    let mut response = respond(api, Ok(page.await?));
+    if is_refused {
+        *response.status_mut() = StatusCode::BAD_REQUEST;
+    }
+    Ok(response)
 }
 
 /// A page that names a version is about its rules, and has no table.

@@ -21,6 +21,9 @@ pub(super) use download::csv_text;
 pub(super) use request::{PARAMETERS, Table};
 pub(super) use sample::Sample;
 
+/// The `format` that accepts a file about whose rows the page warns.
+pub(super) const PARTIAL_CSV: &str = "partial-csv";
+
 /// Rows of a page.
 const ROWS: usize = 50;
 
@@ -84,16 +87,21 @@ impl Table {
         let is_filtered = selection.filter.is_some();
         let address = self.address(self.sort.as_deref(), None);
         let next = page.next.as_ref().map(|token| hex::encode(&token.0));
+        let warnings = self.warnings(reader, &selection, &page)?;
         Ok(html! {
             (past::notice(reader, self.as_of, &address)?)
             (self.form(&fields))
             (self.active_filters())
-            (reader.unseen(&selection, &page)?)
-            @for doubt in &self.doubts { p.warning role="alert" { "These rows may be wrong: " bdi { (doubt) } } }
+            @if self.is_download { p.warning role="alert" { b { "Nothing was downloaded," } " because the file may lack rows." } }
+            @if let Some(warnings) = &warnings { (warnings) }
             p.pages.tools {
                 @if let Some(count) = reader.count(selection) { b { (layout::count(count, one, many)) } }
                 @if is_filtered { (unfiltered) }
-                button form="filters" name="format" value="csv" { "Download as CSV" }
+                @if self.is_download || warnings.is_some() {
+                    button form="filters" name="format" value=(PARTIAL_CSV) { "Download as CSV anyway" }
+                } @else {
+                    button form="filters" name="format" value="csv" { "Download as CSV" }
+                }
                 @if reader.api.settings.access.settings().explorer_try { a href={ "/explorer/try?class=" (self.class) } { "Create one" } }
                 a href="#rules" { "Rules of the class" }
             }
@@ -101,6 +109,20 @@ impl Table {
             @if columns.len() > COLUMNS_MAX { p.muted { "The CSV file has more fields." } }
             (self.trail.links(&address, reader.height, next, ["Previous rows", "More rows"]))
         })
+    }
+
+    /// Why the rows may not be those that were asked for; `None` if they are.
+    fn warnings(
+        &self,
+        reader: &Reader,
+        selection: &Selection,
+        page: &cairn_search::Page,
+    ) -> Result<Option<Markup>, ApiError> {
+        let warnings = html! {
+            (reader.unseen(selection, page)?)
+            @for doubt in &self.doubts { p.warning role="alert" { "These rows may be wrong: " bdi { (doubt) } } }
+        };
+        Ok(Some(warnings).filter(|warnings| !warnings.0.is_empty()))
     }
 
     /// A refused comparison stays in the form, to be corrected.

@@ -1,4 +1,4 @@
-//! A table as CSV. It is whole, or it is refused.
+//! A table as CSV. It is whole, unless its reader has accepted a warning.
 
 use cairn_accounts::csv::assets::AssetSheet;
 use cairn_api::pages::ApiError;
@@ -16,8 +16,8 @@ const BYTES_MAX: usize = 32 << 20;
 /// Without it, Excel reads the file in the code page of its system.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// All rows of a table, with all their fields.
-pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiError> {
+/// All rows of a table with all their fields, and whether its page has a warning about them.
+pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<(String, bool), ApiError> {
     assert!(!table.is_refused(), "a refused table is shown as a page");
     let too_much = || {
         ApiError::TooMuch(format!(
@@ -28,7 +28,8 @@ pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiErro
         ))
     };
     let (mut columns, _) = table.declared(reader)?;
-    let found = reader.api.search.select(&table.selection(reader, ROWS_MAX)?)?;
+    let selection = table.selection(reader, ROWS_MAX)?;
+    let found = reader.api.search.select(&selection)?;
     if found.height < reader.height {
         return Err(ApiError::StoreUnavailable("its search index is behind".to_owned()));
     } else if found.found.next.is_some() {
@@ -66,5 +67,5 @@ pub(crate) fn csv_text(reader: &Reader, table: &Table) -> Result<String, ApiErro
             return Err(too_much());
         }
     }
-    Ok(text)
+    Ok((text, table.warnings(reader, &selection, &found.found)?.is_some()))
 }

@@ -43,6 +43,8 @@ pub(crate) struct Table {
     pub(super) trail: Trail,
     /// The height that the request names.
     pub(super) as_of: Option<Height>,
+    /// Whether the request asks for a file. If it gets a page, the file was withheld.
+    pub(super) is_download: bool,
 }
 
 pub(super) struct Refusal {
@@ -82,6 +84,7 @@ impl Table {
             sorts_decimals: false,
             trail: Trail::of(parameters, "after"),
             as_of: parameters.height("as_of")?,
+            is_download: parameters.text("format").is_some(),
         })
     }
 
