@@ -53,6 +53,15 @@ async function choose (page, input, path) {
   await chooser.setFiles(path)
 }
 
+test('an original is not called a copy because its forger was first', async () => {
+  const STONE = { serial: 'P-2002-B' }
+  const [early, late] = [['Forger', 'early'], ['Shop', 'late']].map(([name, kind]) => {
+    by(name, `class create ${kind} --unique serial`)
+    return create(name, STONE, '--class', kind)
+  })
+  for (const id of [early, late]) assert.deepEqual(await textsOf(`assets/${id}`, '.warning.copy'), [])
+})
+
 test('a copy never has the first screen of the original, whatever names its forger gives', async () => {
   const STONE = { serial: 'P-1001-A', carat: 1.5 }
   by('Forger', 'class create gems --unique serial')

@@ -2,7 +2,7 @@
 //!
 //! Anybody can declare a class, name a key and make a statement, so none of these counts. A name that a member gives
 //! does not count either: members name their customers too. What a forger cannot get is the signature of a member, an
-//! election by the members, a place in this node's settings, and an earlier place in the chain.
+//! election by the members, and a place in this node's settings. Age does not count: a forger can be first.
 
 use cairn_api::{pages::ApiError, reads::stored::StoredTransaction};
 use cairn_api_types::{Asset, AssetKind};
@@ -101,7 +101,7 @@ impl Endorsement {
             }
             @if matches!(self, Self::Nobody | Self::Closed) {
                 @if let Some(id) = original(reader, asset)? {
-                    p.warning.copy { b { "This may be a copy." } " An older class has an asset of another issuer that looks the same: " (reader.asset(&id)?) }
+                    p.warning.copy { b { "This may be a copy." } " An asset of another issuer looks the same, and is vouched for: " (reader.asset(&id)?) }
                 }
             }
         })
@@ -168,15 +168,11 @@ fn policy_after(reader: &Reader, height: Height) -> Result<Policy, ApiError> {
     Policy::parse(&text).map_err(|why| ApiError::Internal(why.to_string()))
 }
 
-/// An asset of an older class and another issuer that has the same title or the same data. The age of the class counts,
-/// so a forger gains nothing by creating the copy first.
+/// An asset of another issuer that has the same title or the same data, and for which somebody vouches.
 fn original(reader: &Reader, asset: &Asset) -> Result<Option<TransactionId>, ApiError> {
     let title = reader::title(asset);
-    let (Some(class), Some(filter)) = (&asset.class, filter_of_title(asset, &title)) else {
+    let (Some(_), Some(filter)) = (&asset.class, filter_of_title(asset, &title)) else {
         return Ok(None);
-    };
-    let age = |name: &str| -> Result<_, ApiError> {
-        Ok(declaration_place(reader, name)?.map(|it| (it.height, it.index)))
     };
     let all = Selection::all(Rows::Assets, reader.height);
     let namesakes = Selection { filter: Some(filter), most: NAMESAKES_MAX, ..all };
@@ -188,12 +184,11 @@ fn original(reader: &Reader, asset: &Asset) -> Result<Option<TransactionId>, Api
     for row in &rows {
         let id = StoredTransaction::read(reader.query(), row.place, row.body.as_ref())?.asset();
         let other = reader.present(&id)?;
-        if let Some(its_class) = &other.class
-            && other.kind == asset.kind
+        if other.kind == asset.kind
             && other.issuers != asset.issuers
             && !asset.parents.contains(&id)
             && (reader::title(&other) == title || text(&other) == text(asset))
-            && age(&its_class.name)? < age(&class.name)?
+            && Endorsement::of(reader, &other)?.sentence().is_some()
         {
             return Ok(Some(id));
         }
