@@ -37,9 +37,9 @@ export const transfer = (name, asset, ...to) =>
   cairn('asset', 'transfer', '--key', `${name}.key`, '--asset', asset, ...to.flatMap((one) => ['--to', one]))
 
 /** Starts a ledger of one validator, which the commands then use. Returns its URL. */
-export async function ownLedger (name, portOffset) {
+export async function ownLedger (name, portOffset, ...flags) {
   const port = Number(new URL(CAIRN_URL).port) + portOffset
-  const dev = spawn(CAIRN, ['dev', '--validators', '1', '--data-dir', join(DATA, name), '--base-port', port], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const dev = spawn(CAIRN, ['dev', '--validators', '1', '--data-dir', join(DATA, name), '--base-port', port, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
   process.on('exit', () => dev.kill())
   for await (const line of createInterface(dev.stdout)) if (line === 'ready') break
   dev.stdout.resume()

@@ -136,22 +136,43 @@ pub(super) fn verdict(
 /// Whether a frozen asset is the lot of a recall. Its own freeze does not say so: the freeze of a descendant names it,
 /// or all descendants were frozen before.
 pub(super) fn is_recalled_lot(reader: &Reader, lot: TransactionId) -> Result<bool, ApiError> {
-    let Some(mut lineage) = reader.lineage(lot)? else {
-        return Ok(false);
-    };
-    let parts = match reader.descendants(&mut lineage, None, RECALLED_PARTS_MAX) {
+    let parts = match some_parts(reader, lot) {
         Err(ApiError::Pruned(_)) => Vec::new(),
-        parts => parts?.unwrap_or_default(),
+        parts => parts?,
     };
     let mut are_all_frozen = !parts.is_empty();
     for part in &parts {
-        match reader.standing(&part.id)?.frozen_by {
+        match reader.standing(part)?.frozen_by {
             Some(freeze) if recall_of(reader, &freeze)? == Some(lot) => return Ok(true),
             Some(_) => {}
             None => are_all_frozen = false,
         }
     }
     Ok(are_all_frozen)
+}
+
+/// The first descendants of a lot. Without the search index, they are the parts that its newest transactions have made.
+fn some_parts(reader: &Reader, lot: TransactionId) -> Result<Vec<TransactionId>, ApiError> {
+    let Some(mut lineage) = reader.lineage(lot)? else { return Ok(Vec::new()) };
+    if let Some(descendants) = reader.descendants(&mut lineage, None, RECALLED_PARTS_MAX)? {
+        return Ok(descendants.iter().map(|part| part.id).collect());
+    }
+    let query = reader.query();
+    let newest =
+        AssetRange { to: reader.height, newest_first: true, after: None, most: RECALLED_PARTS_MAX };
+    let mut parts = Vec::new();
+    for place in query.transactions_along(&lot, &newest)? {
+        if parts.len() >= RECALLED_PARTS_MAX {
+            break;
+        }
+        if query.outline(place)?.retires {
+            for member in reader.group(place)? {
+                let made = query.outline(member)?;
+                parts.extend(made.parents.contains(&lot).then_some(made.asset));
+            }
+        }
+    }
+    Ok(parts)
 }
 
 /// The lot that a freeze names; `None` also if the freeze is pruned.
