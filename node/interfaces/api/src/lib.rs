@@ -400,7 +400,7 @@ impl Api {
         read: impl FnOnce(&Query) -> Result<T, ApiError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let query = Arc::clone(&self.query);
-        let turn = readable::public_turn();
+        let turn = readable::public_turn()?;
         match tokio::task::spawn_blocking(move || {
             let _turn = turn;
             let _scope = cairn_query::ReadScope::enter();

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use axum::{extract::Request, middleware::Next, response::Response};
+use axum::{extract::Request, http::Method, middleware::Next, response::Response};
 use cairn_api_types::AssetKind;
 use cairn_ledger::{
     block::Place,
@@ -27,7 +27,10 @@ use crate::{
     access::{ClassId, ClassIds, ReadGrant},
     certified,
     error::ApiError,
-    reads::{catalog::parsed_at, stored::StoredTransaction},
+    reads::{
+        catalog::{group_of, parsed_at},
+        stored::StoredTransaction,
+    },
 };
 
 pub(crate) mod routes;
@@ -37,13 +40,13 @@ const LOG_TARGET: &str = "cairn_node::api::readable";
 /// The most versions of one class that a delivery can bring.
 const DELIVERED_VERSIONS_MAX: usize = 128;
 
-/// Maximum number of requests for public classes that are in progress. Each has bounded work, so together they leave
-/// threads and requests to the clients with a key.
+/// Maximum number of requests for public classes that read at a time, and of those that have a body. So together they
+/// leave threads and memory to the clients with a key.
 pub(crate) const PUBLIC_REQUESTS_MAX: usize = 64;
 
 tokio::task_local! {
     static CURRENT: Readable;
-    static PUBLIC_TURN: Option<Arc<OwnedSemaphorePermit>>;
+    static PUBLIC_TURNS: Arc<Semaphore>;
 }
 
 /// What a client may read. Clones are cheap, and the default is nothing.
@@ -94,6 +97,17 @@ impl Readable {
     /// Lets a selection find only the rows of readable assets and attestations.
     pub fn restrict(&self, selection: &mut Selection) {
         selection.labels.extend(self.classes().cloned().map(Label::AnyClass));
+    }
+
+    /// The places of the readable members of a committed transaction's group, or only its own. It may block.
+    pub fn group(&self, query: &Query, place: Place) -> Result<Vec<Place>, StoreError> {
+        let mut shown = Vec::new();
+        for member in group_of(query, place)? {
+            if self.is_everything() || self.shows(query, &query.outline(member)?.id)? {
+                shown.push(member);
+            }
+        }
+        Ok(shown)
     }
 
     /// Whether the asset or the transaction with this id is readable. It may block.
@@ -148,12 +162,14 @@ pub(crate) struct ClassReaders {
     /// The versions that grants name; `None` for an id that names none, and has been reported.
     versions: Mutex<BTreeMap<ClassId, Option<Version>>>,
     pub(crate) public_turns: Arc<Semaphore>,
+    public_bodies: Semaphore,
 }
 
 impl ClassReaders {
     pub(crate) fn new() -> Self {
         let public_turns = Arc::new(Semaphore::new(PUBLIC_REQUESTS_MAX));
-        Self { versions: Mutex::default(), public_turns }
+        let public_bodies = Semaphore::new(PUBLIC_REQUESTS_MAX);
+        Self { versions: Mutex::default(), public_turns, public_bodies }
     }
 
     /// The name of a granted class; `None` if this ledger has no such class.
@@ -226,20 +242,25 @@ impl Api {
         request: Request,
         next: Next,
     ) -> Result<Response, ApiError> {
-        let (classes, turn) = match grant {
-            ReadGrant::Classes(classes) => (classes, None),
+        // The futures for classes are boxed, so that the other requests do not allocate and copy their state.
+        match grant {
+            ReadGrant::Classes(classes) => {
+                Box::pin(self.handle_by_class(classes, request, next)).await
+            }
             ReadGrant::PublicClasses(classes) => {
-                let turn = Arc::clone(&self.class_readers.public_turns).try_acquire_owned();
-                (classes, Some(Arc::new(turn.map_err(|_| ApiError::Overloaded)?)))
+                let ClassReaders { public_turns, public_bodies, .. } = &self.class_readers;
+                let body = (request.method() == Method::POST).then(|| public_bodies.try_acquire());
+                let _body = body.transpose().map_err(|_| ApiError::Overloaded)?;
+                let turns = Arc::clone(public_turns);
+                Box::pin(PUBLIC_TURNS.scope(turns, self.handle_by_class(classes, request, next)))
+                    .await
             }
             ReadGrant::Everything | ReadGrant::Nothing => {
                 let may_read = matches!(grant, ReadGrant::Everything);
                 let readable = if may_read { Readable::Everything } else { Readable::default() };
-                return readable.scope(certified::intercept(self, request, next)).await;
+                readable.scope(certified::intercept(self, request, next)).await
             }
-        };
-        // The future is boxed, so that the other requests do not allocate and copy its state.
-        Box::pin(PUBLIC_TURN.scope(turn, self.handle_by_class(classes, request, next))).await
+        }
     }
 
     async fn handle_by_class(
@@ -259,7 +280,7 @@ impl Api {
         let names = reading.await?;
         if names.is_empty() {
             let why = "you may read only some classes, and this ledger has none with their ids: the node's log names them";
-            let is_public = public_turn().is_some();
+            let is_public = PUBLIC_TURNS.try_with(|_| ()).is_ok();
             return Err(if is_public {
                 ApiError::Unauthorized(why)
             } else {
@@ -273,8 +294,9 @@ impl Api {
     }
 }
 
-/// The place of this task's request among those of the public. A thread that reads for the request holds it too, because
-/// it goes on after the client has left.
-pub(crate) fn public_turn() -> Option<Arc<OwnedSemaphorePermit>> {
-    PUBLIC_TURN.try_with(Clone::clone).ok().flatten()
+/// A turn for one read, if this task answers the public. A reading thread must hold it, because it goes on after the
+/// client has left. A request that waits for a block or for its body holds none, or a few idle ones would take them all.
+pub(crate) fn public_turn() -> Result<Option<OwnedSemaphorePermit>, ApiError> {
+    let turn = PUBLIC_TURNS.try_with(|turns| Arc::clone(turns).try_acquire_owned());
+    turn.ok().transpose().map_err(|_| ApiError::Overloaded)
 }

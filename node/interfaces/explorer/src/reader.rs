@@ -14,7 +14,7 @@ use cairn_api::{
     Api,
     pages::{ApiError, Readable, newest_searchable_height},
     reads::{
-        assets, catalog,
+        assets,
         lineage::{Lineage, Member},
         owners::Owners,
         state::StateReader,
@@ -270,16 +270,10 @@ impl Reader {
     /// The places of the readable members of a transaction's group, or only its own.
     pub(super) fn group(&self, place: Place) -> Result<Vec<Place>, ApiError> {
         let query = self.query();
-        let members = catalog::group_of(query, place)?;
-        if self.readable.is_everything() {
-            return Ok(members);
+        if !self.readable.is_everything() {
+            self.check(&query.outline(place)?.id)?;
         }
-        self.check(&query.outline(place)?.id)?;
-        let mut shown = Vec::new();
-        for member in members {
-            shown.extend(self.shows(&query.outline(member)?.id)?.then_some(member));
-        }
-        Ok(shown)
+        Ok(self.readable.group(query, place)?)
     }
 
     fn restricted(&self, mut selection: Selection) -> Selection {

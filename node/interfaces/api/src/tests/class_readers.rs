@@ -8,7 +8,7 @@ use cairn_ledger::{
     signature::SigningKey,
     terms::{ClassReference, Declares, Subject},
 };
-use cairn_store::testing::Draft;
+use cairn_store::{Maintenance as _, testing::Draft};
 
 use super::*;
 use crate::{
@@ -482,4 +482,41 @@ async fn the_public_leaves_room_for_clients_with_a_key() {
     assert_eq!(registry.ask(Some(&registry.keys.reader), "GET", target).await.status, 200);
     drop(taken);
     assert_eq!(registry.ask(None, "GET", target).await.status, 200);
+}
+
+#[tokio::test]
+async fn strangers_who_send_no_body_do_not_stop_the_reads_of_others() {
+    let registry = Registry::new("idle");
+    let mut idle = Vec::new();
+    for _ in 0..PUBLIC_REQUESTS_MAX {
+        let (reading, is_read) = tokio::sync::oneshot::channel();
+        let body = futures_util::stream::once(async move {
+            reading.send(()).unwrap();
+            std::future::pending::<std::io::Result<Vec<u8>>>().await
+        });
+        let request =
+            Request::post("/api/v2/unique-values").header("content-type", "application/json");
+        let request = request.body(Body::from_stream(body)).unwrap();
+        let mut asking = Box::pin(ask(&registry.world.router, request));
+        tokio::select! {
+            reply = &mut asking => panic!("{}", reply.text),
+            _ = is_read => {}
+        }
+        idle.push(asking);
+    }
+    assert_eq!(registry.ask(None, "GET", "/api/v2/assets").await.status, 200);
+    assert_eq!(registry.ask(None, "POST", "/api/v2/unique-values").await.status, 429);
+    drop(idle);
+}
+
+#[tokio::test]
+async fn the_pruned_past_of_a_hidden_member_does_not_fail_its_group() {
+    let mut registry = Registry::new("pruned");
+    registry.publish(&[format!("stone:{}", registry.stone_class.id)]);
+    // The block has the hidden asset that has paid for the sale.
+    registry.world.store.prune(Height(5)).unwrap();
+    let sale = registry.sale.id;
+    registry
+        .expect(&[(format!("/v2/transactions/{sale}/group"), "/items/*/id", json!([sale]))])
+        .await;
 }

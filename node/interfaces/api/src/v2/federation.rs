@@ -16,9 +16,16 @@ use cairn_ledger::{ids::Height, quorum::least_quorum};
 
 use super::{openapi::CommonFailures, parameters::QueryParameters, respond};
 use crate::{
-    Api, ApiState, admission::Behind, certified, current::AcceptsOldData, error::ApiError,
-    heights::wait_for_federation, readable::Readable, reads::assets::resolve_height,
-    v1::UPSTREAM_VERSION, with_height,
+    Api, ApiState,
+    admission::Behind,
+    certified,
+    current::AcceptsOldData,
+    error::ApiError,
+    heights::wait_for_federation,
+    readable::{Readable, public_turn},
+    reads::assets::resolve_height,
+    v1::UPSTREAM_VERSION,
+    with_height,
 };
 
 /// Validators
@@ -155,6 +162,8 @@ async fn get_status(
 ) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["current"]).await?;
     if parameters.boolean("current")? == Some(true) {
+        // Writers need the same places to wait for a quorum.
+        let _turn = public_turn()?;
         // A reader of old data does not wait for the end of an outage.
         let behind = if accepts_old_data && api.confirmations.ask().await.is_none() {
             Some(Behind::NoQuorum)

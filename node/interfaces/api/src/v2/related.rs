@@ -27,7 +27,7 @@ use crate::{
     certified::malformed_path,
     error::ApiError,
     readable::Readable,
-    reads::{assets::transaction_at, catalog::group_of, units::add_decimals_to_steps},
+    reads::{assets::transaction_at, units::add_decimals_to_steps},
     with_height,
 };
 
@@ -97,13 +97,10 @@ async fn get_group(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiE
             return Err(ApiError::missing("committed transaction", id, height));
         };
         let mut steps: Vec<Step> = Vec::new();
-        let members = group_of(query, place)?;
+        let members = readable.group(query, place)?;
         let _scope = query.rehearse(&members, |place| transaction_at(query, **place, height));
         for member_place in members {
-            let member = transaction_at(query, member_place, height)?;
-            if readable.shows(query, &member.id)? {
-                steps.push(Step::from(member));
-            }
+            steps.push(Step::from(transaction_at(query, member_place, height)?));
         }
         add_decimals_to_steps(query, &mut steps)?;
         Ok(steps)
