@@ -3,6 +3,7 @@
 import json
 import signal
 import stat
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -128,6 +129,21 @@ class Totals(Case):
         self.assertEqual(api.get("balances")["items"][0]["amount"], "7")
         api.post("accounts/customers:ann/erase-name", {"leave_shares": True})
         self.assertEqual(api.get("balances")["items"][0]["amount"], "7")
+
+    def test_a_sum_in_progress_does_not_pass_without_the_account_that_is_being_opened(self) -> None:
+        api, theirs = self.serve(self.config), self.serve(configure(self.stack), 1)
+
+        def first_sum(path: str) -> list[str]:
+            while (answer := api.ask("GET", path)).status == 409 and not opening.done():
+                pass
+            return [it["amount"] for it in (answer.json if answer.status == 200 else api.get(path))["items"]]
+
+        with ThreadPoolExecutor(13) as pool:
+            for turn in range(8):
+                theirs.create("bank", "7", to_address=self.export(f"p{turn}:ann")[1])
+                opening = pool.submit(api.open, f"p{turn}:ann")
+                paths = [f"{path}?prefix=p{turn}:" for path in ("balances", "movements/sums")] * 6
+                self.assertEqual(list(pool.map(first_sum, paths)), [["7"]] * len(paths))
 
     def test_pages_of_sums_are_of_one_moment_and_take_no_other_cursor(self) -> None:
         api = self.serve(self.config)

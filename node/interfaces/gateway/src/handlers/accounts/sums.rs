@@ -44,6 +44,7 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
     let prefix = call.parameters.text("prefix").unwrap_or_default();
     let scopes = call.scopes(&prefix[..prefix.rfind(':').map_or(0, |at| at + 1)]);
     let is_in_scope = |account: &Nameless| Scope::any_has(&scopes, account);
+    call.service.directory.check_whole(call, &scopes)?;
     let list = listed(call, limit.unwrap_or(ACCOUNTS_MAX), Some(&is_in_scope))?;
     // A caller that does not expect pages would take the first for the whole.
     if limit.is_none() && list.next.is_some() {
