@@ -6,10 +6,11 @@ import stat
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
+from unittest.mock import patch
 
 from waiting import until
 
-from gateways import Caller, Json, Ledger, configure, metric, request, wait_until_ready
+from gateways import ENVIRONMENT, Caller, Json, Ledger, configure, metric, request, wait_until_ready
 from test_movements import GRANTS, PORT, Case, Receiver, brief, follow, listed, pay
 
 TOTALS = "balances", "movements", "movements/sums"
@@ -202,6 +203,15 @@ class Totals(Case):
         self.assertEqual(listed(api, ""), [("bank", "9")])
         self.config.write_text('index_dir = "gateway.secret.index"\n' + self.config.read_text())
         self.assertEqual(self.serve(self.config, 1).ask("GET", "movements").problem[:2], (503, "STORE_UNAVAILABLE"))
+
+    def test_a_variable_replaces_the_place_of_the_index(self) -> None:
+        place = self.config.with_name("cache")
+        self.config.write_text('index_dir = "gateway.secret"\n' + self.config.read_text())
+        with patch.dict(ENVIRONMENT, CAIRN_GATEWAY_INDEX_DIR=str(place)):
+            replica = self.replica(self.config, 0)
+        self.assertEqual(Caller(replica.port).get("movements")["items"], [])
+        replica.stop()
+        self.assertEqual(len(list(place.glob("feed-0/*"))), 1)
 
 
 class Restore(Case):

@@ -83,6 +83,8 @@ pub struct Overrides {
     pub listen: Option<SocketAddr>,
     /// The address for probes and metrics.
     pub admin: Option<SocketAddr>,
+    /// The directory of the feed's index.
+    pub index_dir: Option<PathBuf>,
     /// Whether it may run without credentials although its file does not say so, as in `cairn dev`.
     pub may_be_open: bool,
 }
@@ -173,7 +175,7 @@ impl Config {
         // Unlike a node, a gateway signs, so no setting opens it to other machines.
         api.access.anonymous_is_local = !has_credentials;
         let logs_names = written.log_names;
-        let index_dir = written.index_dir.map(|it| base.join(it));
+        let index_dir = overrides.index_dir.or(written.index_dir.map(|it| base.join(it)));
         Ok(Self {
             accounts,
             secret_file,

@@ -37,6 +37,9 @@ pub(crate) struct Arguments {
     /// Serve /metrics, /readyz and /livez at this address
     #[arg(long, env = "CAIRN_GATEWAY_ADMIN", value_name = "IP:PORT", value_parser = address)]
     admin: Option<SocketAddr>,
+    /// Directory for the index of the feed of movements [default: SECRET_FILE.index]
+    #[arg(long, env = "CAIRN_GATEWAY_INDEX_DIR", value_name = "DIR")]
+    index_dir: Option<PathBuf>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -84,7 +87,7 @@ enum Command {
 }
 
 pub(crate) fn run(arguments: Arguments, context: &Context) -> Result<Printed, Failure> {
-    let Arguments { command, files, listen, admin, connection } = arguments;
+    let Arguments { command, files, listen, admin, index_dir, connection } = arguments;
     match command {
         Some(Command::Init { dir, host }) => init(&dir, &host),
         Some(Command::Export { name, out, reader_out, files }) => {
@@ -107,7 +110,8 @@ pub(crate) fn run(arguments: Arguments, context: &Context) -> Result<Printed, Fa
                 }
             };
             cairn_sink::start_log();
-            let config = files.load(Overrides { listen, admin, ..Overrides::default() })?;
+            let config =
+                files.load(Overrides { listen, admin, index_dir, ..Overrides::default() })?;
             let gateway = Gateway::open(config, client)?;
             gateway.serve(&cairn_sink::stop_on_signal).map_err(Failure::general)?;
             Ok(Printed::nothing())

@@ -32,7 +32,7 @@ use crate::{
 
 pub(crate) const CONTAINER: &str = "gateway";
 
-/// The directory for the index of the feed, which each pod builds anew.
+/// The directory for the index of the feed, which lasts as long as the pod.
 const SCRATCH: &str = "/var/cache/cairn-gateway";
 
 /// The pod serves until Kubernetes has taken it out of the Service.
@@ -132,7 +132,10 @@ fn variables(gateway: &Gateway<'_>) -> Vec<EnvVar> {
         vec![variable("CAIRN_LOG_FORMAT", "json"), variable("CAIRN_URL", &gateway.connection.urls)];
     // An image of 0.4.0, which a held ledger runs, keeps names only with it.
     variables.push(variable("CAIRN_GATEWAY_KEEP_NAMES", "true"));
-    variables.push(variable("TMPDIR", SCRATCH));
+    // A variable, because an image of 0.4.0 would refuse the key. It would replace the user's.
+    if gateway.spec.config.as_ref().is_none_or(|config| config.get("index_dir").is_none()) {
+        variables.push(variable("CAIRN_GATEWAY_INDEX_DIR", SCRATCH));
+    }
     if access.ca_secret.is_some() {
         variables.push(variable("CAIRN_CA", &format!("{FOLDER}-ca/ca.crt")));
     } else if gateway.ca_bundle().is_some() {

@@ -123,6 +123,16 @@ fn log_shippers_skip_the_pods_and_the_selector_stays() {
 }
 
 #[test]
+fn the_index_outlasts_a_container_unless_the_user_names_its_place() {
+    for (config, is_set) in [(json!({}), true), (json!({ "index_dir": "/mine" }), false)] {
+        let mut world = World::new(&json!({ "gateway": { "config": config } }));
+        world.pass();
+        let pod = world.object("Deployment")["spec"]["template"]["spec"].to_string();
+        assert_eq!(pod.contains("CAIRN_GATEWAY_INDEX_DIR"), is_set, "{pod}");
+    }
+}
+
+#[test]
 fn a_later_secret_is_mounted_where_the_configuration_names_it() {
     let mut world = World::new(&json!({ "gateway": { "laterSecretNames": ["second"] } }));
     world.pass();
