@@ -143,7 +143,7 @@ class Totals(Case):
             for turn in range(8):
                 theirs.create("bank", "7", to_address=self.export(f"p{turn}:ann")[1])
                 opening = pool.submit(api.open, f"p{turn}:ann")
-                paths = [f"{path}?prefix=p{turn}:" for path in ("balances", "movements/sums")] * 6
+                paths = [f"{path}?prefix=p{turn}:" for path in TOTALS] * 4
                 self.assertEqual(list(pool.map(first_sum, paths)), [["7"]] * len(paths))
 
     def test_pages_of_sums_are_of_one_moment_and_take_no_other_cursor(self) -> None:

@@ -27,7 +27,7 @@ impl Directory {
     /// Fails if these scopes may have an account that the directory lacks. Otherwise it returns the number of names that
     /// were erased without a remnant, if there are any.
     ///
-    /// A sum asks before and after it reads the accounts, because a gap can close or open meanwhile.
+    /// A request asks before and after it reads the accounts, because a gap can close or open meanwhile.
     pub(crate) fn check_whole(
         &self,
         call: &Call<'_>,

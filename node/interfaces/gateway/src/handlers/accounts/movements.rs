@@ -99,6 +99,10 @@ fn select<'a>(call: &'a Call<'_>) -> Result<(Arc<View>, Selection<'a>), Rejectio
     let asset = asset.map(|(id, _)| id);
     let facet = parameters.text("reference").map(Facet::Reference);
     let facet = facet.or(counterparty.map(Facet::Counterparty)).or(asset.map(Facet::Asset));
+    // Later pages keep to the moment of the first, or go on with what is opened later.
+    if !parameters.has("cursor") {
+        call.service.directory.check_whole(call, &scopes)?;
+    }
     let view = call.service.feed.current()?;
     if let Some(name) = parameters.text("account")
         && !view.has_account(&call.service.accounts.public_key(name))?

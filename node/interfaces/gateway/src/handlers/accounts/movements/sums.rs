@@ -2,7 +2,7 @@
 
 use cairn_client::ErrorCode;
 
-use super::{Answer, PAGE_SIZE, limit, parties, scopes, select};
+use super::{Answer, PAGE_SIZE, limit, parties, select};
 use crate::{
     call::Call,
     feed::Row,
@@ -26,7 +26,6 @@ pub(crate) fn sums(call: &Call<'_>) -> Answer {
     let limit = limit(call)?.unwrap_or(PAGE_SIZE);
     // It fails unless the period is final.
     Moment::of(call, None)?;
-    call.service.directory.check_whole(call, &scopes(call)?)?;
     let (present, selection) = select(call)?;
     let (view, mut cursor) =
         present.for_groups(&selection, call.parameters.text("cursor"), call.ledger.all())?;
