@@ -342,13 +342,14 @@ async fn a_hidden_id_is_answered_like_an_unknown_one() {
         let text = reply.text.replace(reply.header("x-request-id"), "");
         (reply.status, text.replace(id, "ID"))
     };
+    let by_parent = ["parent", "metadata/?search"].map(|it| format!("{it}={}", registry.lot.id));
     let mut compared = 0;
     for route in listed_routes() {
         for target in registry.targets(&route) {
             let mut hidden = registry.hidden.iter().map(ToString::to_string);
             let pair = match hidden.find(|id| target.contains(id)) {
                 // A readable asset shows the id of its parent anyway.
-                Some(_) if target.ends_with(&format!("parent={}", registry.lot.id)) => continue,
+                Some(_) if by_parent.iter().any(|it| target.ends_with(it.as_str())) => continue,
                 Some(id) => (id, unknown.as_str()),
                 None if target.contains("secret") => ("secret".to_owned(), "pearl"),
                 None => continue,
