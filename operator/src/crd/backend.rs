@@ -131,7 +131,7 @@ pub struct TikvSpec {
     #[serde(default)]
     pub plaintext: bool,
     /// How much of the indexes a validator's volume keeps, such as 5Gi; the rest is read from TiKV. By default a
-    /// quarter of the volume, or all if an earlier release began the store.
+    /// quarter of the volume, or all if the store began without indexes in TiKV.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::quantity")]
     #[x_kube(validation = rules::cache_size())]

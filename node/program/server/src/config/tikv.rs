@@ -100,7 +100,7 @@ pub(super) struct TikvSection {
     /// The keyspace, such as `"DEFAULT"`. Set it if, and only if, TiKV has `storage.api-version = 2`.
     keyspace: Option<String>,
     /// With `store = "tikv"`: how many MiB of the indexes the node keeps on its volume. It reads the rest from TiKV.
-    /// [default: a quarter of the volume; all, if an earlier release began the store]
+    /// [default: a quarter of the volume; all, if the store began without indexes in TiKV]
     cache_mib: Option<u64>,
     /// The file in which a validator keeps the key that opens its data in TiKV after the loss of its volume. Choose
     /// a writable directory on another disk. [default: `NAME.CHAIN.resume-key` beside `member_key`, if that directory
