@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 9aad0bf69f217ce152a229cf607496ce
+    cairndb.io/schema-hash: d2d27fc4d8e475c8da17d6c8ba7f1684
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -253,6 +253,20 @@ spec:
                   plaintext:
                     description: "Lets credentials travel in plain HTTP also where no NetworkPolicy of the operator confines them: for a network that something else encrypts. It applies to the gateway, links and sinks too. False by default."
                     type: boolean
+                  publicClasses:
+                    description: >-
+                      The ids of the classes whose assets callers without a credential may read, with
+                      their holders, amounts and metadata. Callers also need networkPolicy.apiFrom. A
+                      change restarts the nodes, one at a time. None by default.
+                    items:
+                      maxLength: 128
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                    x-kubernetes-validations:
+                    - message: "name a class by its id, not by its name: 64 of 0-9 and a-f, as `cairn class show NAME` prints it"
+                      rule: self.all(c, c.matches('^([a-z][a-z0-9_-]*:)?[0-9a-f]{64}$'))
                   service:
                     default:
                       type: ClusterIP
@@ -989,6 +1003,13 @@ spec:
                       keys:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
+                      public_classes:
+                        items:
+                          maxLength: 1024
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
                       tls:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -1076,6 +1097,8 @@ spec:
                   rule: "!has(self.api) || !has(self.api.tls)"
                 - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
                   rule: "!has(self.api) || !has(self.api.keys)"
+                - message: "config.api.public_classes is written by the operator: set spec.api.publicClasses instead"
+                  rule: "!has(self.api) || !has(self.api.public_classes)"
                 - message: "config.tikv: pd, prefix, keyspace, tls and cache_mib are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
                   rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls) && !has(self.tikv.cache_mib))"
               federation:
@@ -2392,6 +2415,13 @@ spec:
                           keys:
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
+                          public_classes:
+                            items:
+                              maxLength: 1024
+                              type: string
+                            maxItems: 64
+                            type: array
+                            x-kubernetes-list-type: atomic
                           tls:
                             type: object
                             x-kubernetes-preserve-unknown-fields: true
@@ -2479,6 +2509,8 @@ spec:
                       rule: "!has(self.api) || !has(self.api.tls)"
                     - message: "config.api.keys is written by the operator: set spec.api.keysSecret instead"
                       rule: "!has(self.api) || !has(self.api.keys)"
+                    - message: "config.api.public_classes is written by the operator: set spec.api.publicClasses instead"
+                      rule: "!has(self.api) || !has(self.api.public_classes)"
                     - message: "config.tikv: pd, prefix, keyspace, tls and cache_mib are written by the operator: set spec.tikv instead; only collect_garbage and replace_collector can be set here"
                       rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls) && !has(self.tikv.cache_mib))"
                   egressPorts:
@@ -4033,8 +4065,8 @@ spec:
                   cacheSize:
                     description: >-
                       How much of the indexes a validator's volume keeps, such as 5Gi; the rest is
-                      read from TiKV. By default a quarter of the volume, or all if an earlier release
-                      began the store.
+                      read from TiKV. By default a quarter of the volume, or all if the store began
+                      without indexes in TiKV.
                     maxLength: 24
                     type: string
                     x-kubernetes-validations:
