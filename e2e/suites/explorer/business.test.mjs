@@ -76,7 +76,7 @@ test('an asset has its class, issuer, parents and statements, and its copy has a
 test('issues, retirements and escrows read as such, and change is no payment', async () => {
   await visit(`assets/${euro}`)
   assert.deepEqual(await texts('.supply'), ['Issued 15 000 Retired 1 200 Circulating 13 800 Holders 4'])
-  assert.deepEqual(await texts('.owners li'), ['Mine A 7 800', 'Jeweller 5 200', 'In escrow from Jeweller for Laboratory until TIME 500', 'Laboratory 300'])
+  assert.deepEqual((await texts('.owners li')).map((it) => it.replace(/ cairn1\w+/g, '')), ['Mine A 7 800', 'Jeweller 5 200', 'In escrow from Jeweller for Laboratory until TIME 500', 'Laboratory 300'])
   assert.deepEqual(await texts('.provenance .effect'), [
     'Jeweller put 500 × EUR money in escrow for Laboratory until TIME.',
     'Laboratory claimed 300 × EUR money from the escrow of Jeweller.',

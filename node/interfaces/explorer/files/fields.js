@@ -63,6 +63,8 @@ function readTime (typed, isDeclared) {
   return `${typed.slice(0, 10)}T${typed.slice(11, 16)}${seconds ?? ':00'}${zone}`
 }
 
+const MAY_BE_THOUSANDS = /^[+-]?[1-9]\d{0,2}\.\d{3}$/
+
 /** The shares that a typed amount means, for a class with so many decimal places. */
 export function readAmount (typed, decimals = 0) {
   const [, whole, fraction = ''] = typed.trim().match(/^(\d+)(?:\.(?=\d)(\d*?)0*)?$/) ?? []
@@ -70,7 +72,7 @@ export function readAmount (typed, decimals = 0) {
   if (fraction.length > decimals) throw new Error(`The smallest amount of this asset is ${amountText(1n, decimals)}, and an amount is never rounded.`)
   const shares = BigInt(whole + fraction.padEnd(decimals, '0'))
   // In many countries, a point separates thousands.
-  if (decimals < 3 && /^[1-9]\d{0,2}\.\d{3}$/.test(typed.trim())) throw new Error(`This amount has two meanings. Write ${typed.trim().replace('.', '')} or ${amountText(shares, decimals)}.`)
+  if (decimals < 3 && MAY_BE_THOUSANDS.test(typed.trim())) throw new Error(`This amount has two meanings. Write ${typed.trim().replace('.', '')} or ${amountText(shares, decimals)}.`)
   return shares
 }
 
@@ -96,9 +98,23 @@ const READERS = {
   boolean: readBoolean
 }
 
+/** In many countries, a point separates thousands. As in a filter, it does not if the field has values with three places. */
+function checkPoint (input) {
+  const { field, type, shown = '' } = input.dataset
+  const typed = input.value.trim()
+  if (!['number', 'decimal'].includes(type) || !MAY_BE_THOUSANDS.test(typed) || /\.\d{3}/.test(shown)) return
+  const usual = JSON.parse(input.closest('fieldset').dataset.usualPlaces ?? '{}')
+  // The first decimal text of a field sets its places, and a schema may demand three.
+  const isFraction = Object.hasOwn(usual, field) ? usual[field] >= 3 : type === 'decimal' && !shown
+  const fraction = typed.endsWith('0') ? typed.replace(/\.?0+$/, '') : `${typed}0`
+  if (!isFraction) throw new Error(`${typed} has two meanings. Write ${typed.replace('.', '')} or ${fraction}.`)
+}
+
 /** The value of a filled input, by its `data-type`. */
-export function readField ({ value, dataset: { field, type, types } }) {
+export function readField (input) {
+  const { value, dataset: { field, type, types } } = input
   try {
+    checkPoint(input)
     return (READERS[type] ?? readJson)(value.trim(), types === undefined)
   } catch (error) {
     throw new Error(`${field}: ${error.message}${types === undefined || type === 'any' ? '' : ' Or choose another type.'}`)

@@ -79,7 +79,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
         let prominent = attestations::prominent(reader, Subject::Asset(id))?;
         let title = reader::title(&asset);
         let total = supply.flatten().map_or_else(|| asset.amount.parse().unwrap_or_default(), |(it, _)| if it.home.is_some() { it.moved_in } else { it.issued });
-        let head = html! { (notice) (head(reader, &asset, &standing, total, is_past)?) };
+        let head = html! { (notice) h1 { bdi { (title) } } (head(reader, &asset, &standing, total, is_past)?) };
         if last_part.is_some() {
             return Ok(Page::new(title, height, html! { (head) (lineage::further(reader, &asset, last_part)?) }));
         }
@@ -114,8 +114,8 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     .await
 }
 
-/// The first screen: what the asset is, whose it is, and whether one can rely on it.
-fn head(
+/// What follows the title on the first screen: the class, the issuer, and whether one can rely on the asset.
+pub(super) fn head(
     reader: &Reader,
     asset: &Asset,
     standing: &Standing,
@@ -130,7 +130,6 @@ fn head(
     };
     let endorsement = Endorsement::of(reader, asset)?;
     Ok(html! {
-        h1 { bdi { (reader::title(asset)) } }
         p.identity {
             @match &asset.class { Some(class) => (layout::class(&class.name)), None => span.tag.none { "no class" } }
             @match asset.home {

@@ -31,7 +31,8 @@ pub(super) fn page(reader: &Reader, id: TransactionId) -> Result<Page, ApiError>
                     "This record has sealed fields. To keep them, open them: each revision seals them anew. "
                     label { "Reader file" input type="file" #reader-file; }
                 }
-                fieldset #class-data data-usual-types=(Sample::of(reader, &class.name, None)?.types()) {
+                @let sample = Sample::of(reader, &class.name, None)?;
+                fieldset #class-data data-usual-types=(sample.types()) data-usual-places=(sample.places()) {
                     legend { "Data of revision " span #revision {} }
                     (schema::inputs(&version, &rules, "data_schema").unwrap_or_default())
                 }

@@ -120,6 +120,30 @@ impl Endorsement {
     }
 }
 
+/// Whether an asset has a class, and nobody vouches for it. An asset without a class has a mark of its own.
+pub(super) fn is_lacking(reader: &Reader, asset: &Asset) -> Result<bool, ApiError> {
+    let Some(class) = asset.class.as_ref().filter(|_| asset.kind == AssetKind::Asset) else {
+        return Ok(false);
+    };
+    let origin = (class.name.clone(), asset.issuers.clone());
+    if let Some(is_vouched) = reader.vouched.borrow().get(&origin) {
+        return Ok(!*is_vouched);
+    }
+    let is_vouched = Endorsement::of(reader, asset)?.sentence().is_some();
+    reader.vouched.borrow_mut().insert(origin, is_vouched);
+    Ok(!is_vouched)
+}
+
+/// The mark of a line in a list, if [`is_lacking`] holds for one of its assets.
+pub(super) fn tag(reader: &Reader, assets: &[&Asset]) -> Result<Markup, ApiError> {
+    for asset in assets {
+        if is_lacking(reader, asset)? {
+            return Ok(html! { " " span.tag.none.unvouched { "not vouched for" } });
+        }
+    }
+    Ok(html! {})
+}
+
 fn bare_keys(keys: &[String]) -> Markup {
     html! {
         @for (at, key) in keys.iter().take(layout::PARTIES_MAX).enumerate() { @if at > 0 { " and " } (layout::key(key)) }

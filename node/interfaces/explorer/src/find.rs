@@ -140,6 +140,12 @@ fn listed(reader: &mut Reader, asked: String, keys: Vec<PublicKey>) -> Result<Pa
             }
             b { bdi { (data::visible(&asked)) } } "."
         }
+        @if !reader.readable.is_everything() && parse_key(bare(&asked)).is_ok() {
+            p.notice {
+                "Only a reader of the whole ledger can look up what an address or a key holds. "
+                "Search for the asset instead: its page shows the addresses of its owners."
+            }
+        }
         @if let Some(value) = reading(&asked) { p { "The value is read as " (value) "." } }
         @if let Some(height) = block { p { a href={ "/explorer/blocks/" (height) } { "Block " (height) } } }
         @if let Some(class) = class { p { a href={ "/explorer/classes/" (class.name) } { "Class " (class.name) } } }
@@ -162,7 +168,9 @@ fn listed(reader: &mut Reader, asked: String, keys: Vec<PublicKey>) -> Result<Pa
         }
         @if found == 0 {
             p.muted {
-                "Whole words and numbers are searched, in the present data of assets and in metadata; so are names, addresses, keys and their short forms, the first 8 or more digits of an id, "
+                "Whole words and numbers are searched, in the present data of assets and in metadata; so are "
+                @if reader.readable.is_everything() { "names, addresses, keys and their short forms, " }
+                "the first 8 or more digits of an id, "
                 "and the SHA-256 of an attached file. Conditions "
                 "find more: " code { "asset.serial ^= \"WVW\"" } " for a beginning, "
                 code { "asset.price < 300" } " for a range, " code { "metadata.order = 1003" } " for transactions. "

@@ -25,7 +25,7 @@ use cairn_ledger::{
 use maud::{Markup, html};
 
 use crate::{
-    effect, layout, passport,
+    effect, endorsement, layout, passport,
     reader::{self, Reader},
 };
 
@@ -72,9 +72,11 @@ pub(super) fn largest(
     all.sort_by_key(|holding| std::cmp::Reverse(holding.amount));
     let rules = reader.rules(&asset.id)?;
     let items = all.iter().skip(from).take(OWNERS_MAX).map(|holding| {
+        let keys = keys_of(&holding.owners);
         let content = html! {
             @match &holding.escrow { Some(escrow) => { "In " (effect::escrow(reader, escrow)) } None => (reader.owners(&holding.owners)) }
-            (passport::tag_of_owners(reader, &asset.id, &keys_of(&holding.owners))?)
+            (passport::tag_of_owners(reader, &asset.id, &keys)?)
+            (addresses(&keys))
         };
         Ok(holding.item(&content, rules.decimals))
     });
@@ -107,6 +109,11 @@ pub(super) fn in_brief(reader: &Reader, asset: TransactionId) -> Result<Markup, 
     })
 }
 
+/// The addresses of the owners that a line names.
+fn addresses(keys: &[String]) -> Markup {
+    html! { @for key in keys.iter().take(layout::PARTIES_MAX) { (layout::address(key)) } }
+}
+
 fn keys_of(owners: &Owners) -> Vec<String> {
     match owners {
         Owners::Key { public_key } => vec![public_key.clone()],
@@ -134,7 +141,7 @@ pub(super) fn indexed(
         let holding =
             Holding { asset, owners: Owners::all_of(&keys), escrow: None, amount: held.amount };
         let owners = reader.owners(&holding.owners);
-        let tag = passport::tag_of_owners(reader, &asset, &keys)?;
+        let tag = html! { (passport::tag_of_owners(reader, &asset, &keys)?) (addresses(&keys)) };
         Ok(match held.escrow_receiver {
             Some(receiver) => item(
                 &html! { "In escrow for " (reader.key(&receiver)) (tag) },
@@ -177,7 +184,7 @@ pub(super) fn of_key(
         ul.holdings {
             @for &Balance { asset_id: asset, amounts, .. } in &balances.items {
                 @let Amounts { own, joint, escrow_in, escrow_out } = amounts;
-                @let (title, decimals) = (html! { (reader.asset(&asset)?) (passport::tags(reader, &asset)?) }, reader.decimals(&asset)?);
+                @let (title, decimals) = (html! { (reader.asset(&asset)?) (passport::tags(reader, &asset)?) (endorsement::tag(reader, &[&*reader.present(&asset)?])?) }, reader.decimals(&asset)?);
                 @if own > 0 { (Holding { asset, owners: alone.clone(), escrow: None, amount: own.unsigned_abs() }.item(&title, decimals)) }
                 @for holding in shared.iter().filter(|it| it.asset == asset) {
                     (holding.item(&html! { (title) (jointly(reader, &holding.owners)) }, decimals))

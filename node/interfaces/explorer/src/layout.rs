@@ -1,10 +1,10 @@
 //! The frame of all pages, and what several pages show in the same way.
 
 use cairn_api::{Api, pages::ApiError, reads::owners::Owners};
-use cairn_api_types::time::Zone;
+use cairn_api_types::{address::address_of, time::Zone};
 use cairn_ledger::{
     class::Decimals,
-    ids::{Height, TransactionId},
+    ids::{Height, PublicKey, TransactionId},
 };
 use maud::{DOCTYPE, Markup, html};
 
@@ -38,7 +38,7 @@ pub(super) fn frame(api: &Api, Page { title, height, content, asked, notice }: &
                     a.chain href="/explorer" { img src="/explorer/files/icon.svg" alt="" width="22" height="22"; (chain) }
                     form action="/explorer/search" role="search" {
                         input type="search" name="q" aria-label="Search the ledger" maxlength="4096"
-                            placeholder="Search: words, number, id, key, field = value" value=(asked) autocomplete="off" spellcheck="false";
+                            placeholder="Search: words, number, id, field = value" value=(asked) autocomplete="off" spellcheck="false";
                     }
                     nav aria-label="Pages" {
                         a href="/explorer/assets" { "Assets" }
@@ -134,6 +134,11 @@ pub(super) fn key(key: &str) -> Markup {
             (dot(key)) (shortened(key))
         }
     }
+}
+
+/// The whole address of a key on a line of its own. People know each other by it.
+pub(super) fn address(key: &str) -> Markup {
+    html! { @if let Ok(key) = key.parse::<PublicKey>() { code.address { (address_of(&key)) } } }
 }
 
 /// A mark in the colour of a key.

@@ -16,7 +16,7 @@ use cairn_query::{Query, StoreError};
 use maud::{Markup, html};
 
 use crate::{
-    data,
+    data, endorsement,
     event::{Events, Listed},
     layout, passport,
     reader::Reader,
@@ -56,7 +56,11 @@ fn described(
     place: Place,
 ) -> Result<Option<(&'static str, Markup)>, ApiError> {
     Ok(match events.next(reader, place)? {
-        Listed::Event(event) => Some((event.title(), event.sentences(reader, SENTENCES)?)),
+        Listed::Event(event) => {
+            let sentences = event.sentences(reader, SENTENCES)?;
+            let tag = endorsement::tag(reader, &event.assets())?;
+            Some((event.title(), html! { (sentences) (tag) }))
+        }
         Listed::Unread => Some((
             "Transferred",
             html! { "It has many inputs. Its page says who gave what to whom." },
@@ -81,7 +85,7 @@ pub(super) fn asset(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
         .then(|| reader.query().last_series_entry(Series::Revisions(*id), reader.height));
     let last = last.transpose()?.flatten().filter(|it| it.number > 1);
     let who = html! {
-        "Issued by " (reader.keys(&asset.issuers))
+        "Issued by " (reader.keys(&asset.issuers)) (endorsement::tag(reader, &[&*asset])?)
         @if let Some(last) = last { ", now in revision " (last.number) " by " (reader.keys(&reader.state(&asset)?.written_by)) }
         @if is_gone { ". " b { "No longer in circulation here." } }
     };

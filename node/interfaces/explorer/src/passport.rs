@@ -133,8 +133,8 @@ pub(super) fn verdict(
     })
 }
 
-/// Whether a frozen asset is the lot of a recall. Its own freeze does not say so: the freeze of a descendant names it,
-/// or all descendants were frozen before.
+/// Whether a frozen asset is the lot of a recall. Its own freeze does not say so: the freeze of a descendant names it.
+/// Before the protocol had that term, it is enough that all descendants are frozen.
 pub(super) fn is_recalled_lot(reader: &Reader, lot: TransactionId) -> Result<bool, ApiError> {
     let parts = match some_parts(reader, lot) {
         Err(ApiError::Pruned(_)) => Vec::new(),
@@ -148,7 +148,12 @@ pub(super) fn is_recalled_lot(reader: &Reader, lot: TransactionId) -> Result<boo
             None => are_all_frozen = false,
         }
     }
-    Ok(are_all_frozen)
+    let Some(freeze) = reader.standing(&lot)?.frozen_by.filter(|_| are_all_frozen) else {
+        return Ok(false);
+    };
+    let query = reader.query();
+    let place = query.committed_at(&freeze, reader.height)?;
+    Ok(place.is_some_and(|it| !query.history().rules_at(it.height).has_recalls()))
 }
 
 /// The first descendants of a lot. Without the search index, they are the parts that its newest transactions have made.

@@ -63,6 +63,8 @@ pub(super) struct Reader {
     /// Whether the page has shown a sealed field so far.
     pub(super) has_sealed: Cell<bool>,
     pub(super) names: Names,
+    /// Whether somebody vouches for the assets of a class with these issuers.
+    pub(super) vouched: RefCell<HashMap<(String, Vec<String>), bool>>,
     /// By their ids and the numbers of their revisions. A CREATE is the first.
     assets: RefCell<HashMap<(TransactionId, u32), Rc<Asset>>>,
     rules: RefCell<HashMap<TransactionId, Rc<RegisterRules>>>,
@@ -107,6 +109,7 @@ pub(super) async fn read<T: Send + 'static>(
             has_searched,
             has_sealed,
             names,
+            vouched: RefCell::default(),
             assets,
             rules,
             links,

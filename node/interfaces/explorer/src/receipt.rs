@@ -143,7 +143,7 @@ fn content(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
         }
         @if let Some(Subject::Asset(id)) = effect.asset.about { dt { "About" } dd { code { (id) } } }
         @for (heading, part) in effect.contents(reader)? { dt { (heading) } dd { (part) } }
-        dt { "Keys in full" } dd { @for key in reader.names.keys() { div { code { (key) } } } }
+        dt { "Keys and addresses" } dd { @for key in reader.names.keys() { div { code { (key) } (layout::address(&key)) } } }
         @if !step.terms.files.is_empty() { dt { "Attached" } dd { (attestations::files(&step.terms.files)) } }
         @if event.0.len() > 1 {
             dt { "Together with" }

@@ -9,7 +9,9 @@ use cairn_ledger::json::{self, Strictness, Value};
 use cairn_search::{Path, Row, Selection};
 use maud::{Markup, html};
 
-use crate::{conditions, data, layout, passport, past, reader::Reader, sealed::is_envelope};
+use crate::{
+    conditions, data, endorsement, layout, passport, past, reader::Reader, sealed::is_envelope,
+};
 
 mod bounds;
 mod download;
@@ -105,7 +107,7 @@ impl Table {
                 @if reader.api.settings.access.settings().explorer_try { a href={ "/explorer/try?class=" (self.class) } { "Create one" } }
                 a href="#rules" { "Rules of the class" }
             }
-            @if !lines.is_empty() { (self.grid(reader, &columns[..columns.len().min(COLUMNS_MAX)], &lines)) }
+            @if !lines.is_empty() { (self.grid(reader, &columns[..columns.len().min(COLUMNS_MAX)], &lines)?) }
             @if columns.len() > COLUMNS_MAX { p.muted { "The CSV file has more fields." } }
             (self.trail.links(&address, reader.height, next, ["Previous rows", "More rows"]))
         })
@@ -181,10 +183,20 @@ impl Table {
         }
     }
 
-    fn grid(&self, reader: &Reader, columns: &[Column], lines: &[Line]) -> Markup {
+    fn grid(
+        &self,
+        reader: &Reader,
+        columns: &[Column],
+        lines: &[Line],
+    ) -> Result<Markup, ApiError> {
+        let unvouched = lines.iter().map(|it| endorsement::is_lacking(reader, &it.asset));
+        let are_all_unvouched = unvouched.collect::<Result<Vec<_>, _>>()?.iter().all(|it| *it);
         let has_amounts = lines.iter().any(|it| it.amount() != "1");
         let has_revisions = lines.iter().any(|it| it.state.revision.is_some());
-        html! {
+        Ok(html! {
+            @if are_all_unvouched {
+                p.doubt { span.tag.none.unvouched { "not vouched for" } " No member of the federation vouches for these rows. Anybody can declare a class." }
+            }
             div.sheet role="region" aria-label="Table" tabindex="0" {
                 table {
                     thead { tr {
@@ -205,6 +217,7 @@ impl Table {
                                     }
                                 }
                                 @for word in &line.words { " " (passport::tag(word)) }
+                                @if !are_all_unvouched { (endorsement::tag(reader, &[&line.asset])?) }
                             }
                             @for column in columns.iter().skip(1) {
                                 td { @match value_at(&data, column) {
@@ -219,7 +232,7 @@ impl Table {
                     } }
                 }
             }
-        }
+        })
     }
 
     /// A heading that sorts by its column, and reverses that order.

@@ -177,7 +177,8 @@ fn fields(reader: &Reader, class: Option<&str>) -> Result<Markup, ApiError> {
             "Your key is no issuer of " (layout::class(name)) ", so the validators will refuse the asset. An administrator of the class can add it: "
             code { "cairn class update " (name) " --add-issuer " span {} }
         }
-        fieldset #class-data data-class=(version.definition.get()) data-usual-types=(Sample::of(reader, name, None)?.types()) {
+        @let sample = Sample::of(reader, name, None)?;
+        fieldset #class-data data-class=(version.definition.get()) data-usual-types=(sample.types()) data-usual-places=(sample.places()) {
             legend { "Data" }
             @if let Some(inputs) = schema::inputs(&version, &rules, "data_schema") {
                 (inputs)

@@ -2,18 +2,32 @@
 //! server. With an id in the path, it has the receipt of that transaction, and those of its asset and class, which
 //! prove the issuer and the decimals. It also has the recoveries
 //! of this chain, to show whether a receipt's are among them; only the reader's trust file makes one count.
+//!
+//! A receipt proves only the past, so the page also gets the present status of the asset, as this validator's word.
 
 use axum::{
     extract::State,
     http::{HeaderValue, StatusCode},
     response::Response,
 };
-use cairn_api::{Api, ApiState, PathSegment, pages::ApiError, reads::stored::StoredTransaction};
+use cairn_api::{
+    Api, ApiState, PathSegment,
+    pages::ApiError,
+    reads::{assets::creation_place, stored::StoredTransaction},
+};
+use cairn_api_types::AssetKind;
 use cairn_base::{clock, text::bare};
-use cairn_ledger::{ids::TransactionId, registry::class_key};
+use cairn_ledger::{block::Place, ids::TransactionId, registry::class_key, terms::Subject};
 use cairn_query::{At, Query, StoreError};
+use maud::Markup;
 
-use crate::{html, respond_failure};
+use crate::{
+    Page, asset,
+    event::Event,
+    html, layout,
+    reader::{self, Reader},
+    respond_failure, transaction,
+};
 
 const PAGE: &str = include_str!("../../../../docs/verify.html");
 
@@ -24,7 +38,7 @@ const BEFORE: &str = "<script type=\"text/plain\" id=\"module\">";
 const SCRIPT: &str = "<script type=\"module\"";
 
 pub(super) async fn page(State(api): ApiState) -> Response {
-    shown(&api, &[])
+    shown(&api, &[], "")
 }
 
 pub(super) async fn with_receipt(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
@@ -32,7 +46,16 @@ pub(super) async fn with_receipt(State(api): ApiState, PathSegment(id): PathSegm
         return respond_failure(&api, &ApiError::NotFound);
     };
     match api.read(move |query| receipts(query, &id)).await {
-        Ok(At { found, .. }) if !found.is_empty() => shown(&api, &found),
+        Ok(At { found, height }) if !found.is_empty() => {
+            let height = height.max(api.query.height());
+            let now = reader::page(&api, height, move |reader| {
+                Ok(Page::new("Now", height, present(reader, &id)?))
+            });
+            match now.await {
+                Ok(now) => shown(&api, &found, &now.content.0),
+                Err(failure) => respond_failure(&api, &failure),
+            }
+        }
         Ok(_) if api.mempool.is_pending(&id) => respond_failure(&api, &ApiError::StillPending(id)),
         Ok(_) => respond_failure(&api, &ApiError::NotFound),
         Err(failure) => respond_failure(&api, &failure),
@@ -62,7 +85,53 @@ fn receipts(query: &Query, id: &TransactionId) -> Result<At<Vec<String>>, StoreE
     Ok(At { height, found })
 }
 
-fn shown(api: &Api, receipts: &[String]) -> Response {
+/// What holds now for the asset or the statement of a transaction. Empty if it has neither.
+fn present(reader: &Reader, id: &TransactionId) -> Result<Markup, ApiError> {
+    let Some(place) = reader.query().committed_at(id, reader.height)? else {
+        return Ok(Markup::default());
+    };
+    let status = match status(reader, place) {
+        Err(ApiError::Pruned(_) | ApiError::NotFound) => {
+            maud::html! { p.notice { "It cannot show the present status." } }
+        }
+        other => other?,
+    };
+    Ok(maud::html! {
+        @if !status.0.is_empty() {
+            p.muted { "This validator says on " (layout::time(reader.now_ms)) ", without a proof:" }
+            (status)
+        }
+    })
+}
+
+/// The first screen of a transaction's asset. For a statement, its own status and that of the asset that it is about.
+fn status(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
+    let own = reader.present(&StoredTransaction::read(reader.query(), place, None)?.asset())?;
+    let of_statement = match own.about {
+        Some(_) => transaction::warnings(reader, &Event::at(reader, place)?)?,
+        None => Markup::default(),
+    };
+    let subject = match own.about {
+        Some(Subject::Asset(id))
+            if reader.shows(&id)?
+                && creation_place(reader.query(), &id, reader.height)?.is_some() =>
+        {
+            reader.present(&id)?
+        }
+        _ => own,
+    };
+    let total: u128 = subject.amount.parse().unwrap_or_default();
+    Ok(maud::html! {
+        (of_statement)
+        @if subject.kind == AssetKind::Asset {
+            h2 { a href={ "/explorer/assets/" (subject.id) } { bdi { (reader::title(&subject)) } } }
+            (asset::head(reader, &subject, &reader.standing(&subject.id)?, total, false)?)
+        }
+    })
+}
+
+/// `now` is the HTML of [`present`].
+fn shown(api: &Api, receipts: &[String], now: &str) -> Response {
     // Only the script that has it runs.
     let nonce = hex::encode(clock::random::<16>());
     let mut page = PAGE.replacen(SCRIPT, &format!("{SCRIPT} nonce=\"{nonce}\""), 1);
@@ -71,7 +140,11 @@ fn shown(api: &Api, receipts: &[String]) -> Response {
     let session =
         format!("{SCRIPT} nonce=\"{nonce}\" src=\"/explorer/files/session.js\"></script>\n");
     if !receipts.is_empty() {
-        page = page.replacen(BEFORE, &format!("{session}{BEFORE}"), 1);
+        page = page.replacen(
+            BEFORE,
+            &format!("{session}<template id=\"now\">{now}</template>\n{BEFORE}"),
+            1,
+        );
     }
     let recoveries: Vec<_> =
         api.query.history().tip().recoveries().iter().map(ToString::to_string).collect();

@@ -51,6 +51,28 @@ export function metadataRows(receipt) {
   return Object.entries(members).map(([name, value]) => ['its metadata', `${name}: ${shown(value)}`])
 }
 
+/** A row for each key that gets or gives shares, with the address by which people know it. */
+export function addressRows(receipt) {
+  if (receipt.outcome.refused) return []
+  const { inputs = [], outputs = [], metadata } = parsedOrNull(receipt.transaction) ?? {}
+  const owners = outputs.filter((_, index) => index !== metadata?.$cairn?.retire).flatMap((it) => it.public_keys ?? [])
+  const keys = new Set([...owners, ...inputs.flatMap((it) => it.owners_before ?? [])])
+  return [...keys].map((key) => ['address', `${addressOf(key)} is the key ${key}`])
+}
+
+/** The 32 bytes of a key in bech32m (BIP 350), with the prefix `cairn`. */
+export function addressOf(key) {
+  const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz'
+  const GENERATOR = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3]
+  const groupsOf = (number, length) => Array.from({ length }, (_, at) => Number((number >> BigInt(5 * (length - 1 - at))) & 31n))
+  const step = (sum, group) => GENERATOR.reduce((next, it, bit) => ((sum >> (25 + bit)) & 1 ? next ^ it : next), ((sum & 0x1ffffff) << 5) ^ group)
+  const data = groupsOf([...key].reduce((number, digit) => number * 58n + BigInt(BASE58.indexOf(digit)), 0n) << 4n, 52)
+  const prefix = [...'cairn'].map((letter) => letter.charCodeAt(0))
+  const checked = [...prefix.map((it) => it >> 5), 0, ...prefix.map((it) => it & 31), ...data, 0, 0, 0, 0, 0, 0]
+  const checksum = groupsOf(BigInt(checked.reduce(step, 1) ^ 0x2bc830a3), 6)
+  return `cairn1${[...data, ...checksum].map((it) => 'qpzry9x8gf2tvdw0s3jn54khce6mua7l'[it]).join('')}`
+}
+
 /** What the receipts of the CREATE and of the class's declaration prove about the asset whose shares a transaction has. */
 function originOf(transaction, terms, others) {
   if (terms.about || terms.declares || terms.revision) return {}

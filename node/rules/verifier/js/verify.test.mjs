@@ -4,12 +4,17 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { load, FILE_BYTES_MAX } from './index.mjs'
-import { basis } from './summary.mjs'
+import { addressOf, basis } from './summary.mjs'
 
 const vectors = new URL('../../../../docs/receipt-vectors/', import.meta.url)
 const vector = (name) => readFileSync(new URL(name, vectors), 'utf8')
 const wasm = readFileSync(process.env.CAIRN_WASM)
 const { verify, verifyRead } = await load(wasm)
+
+test('addresses agree with the vectors', () => {
+  const { valid } = JSON.parse(vector('../../clients/address-vectors.json'))
+  assert.deepEqual(valid.map(({ key }) => addressOf(key)), valid.map(({ address }) => address))
+})
 
 /** The changes of one byte: each bit flipped, the byte removed, the byte repeated. */
 function * changesAt(bytes, at) {

@@ -13,6 +13,7 @@ use crate::{
     data,
     reader::Reader,
     schema,
+    sealed::is_envelope,
     typed::{self, DAY_BYTES, FieldType, Unreadable},
 };
 
@@ -154,6 +155,12 @@ impl Comparison<'_> {
         let is_code = typed.starts_with('0') && typed.bytes().all(|byte| byte.is_ascii_digit());
         let is_number = typed::number(typed).is_ok() || typed::two_meanings(typed, ',').is_some();
         let is_misread = is_number && !is_code || typed::days(typed).iter().any(|day| day != typed);
+        let is_sealed = self.cells.iter().any(|cell| is_envelope(cell))
+            && self.cells.iter().all(|cell| cell.as_str().is_none_or(str::is_empty));
+        if is_misread && is_sealed {
+            let why = "cannot be compared, because this field is sealed. Only its readers can open it, on the page of each asset";
+            return Err(self.refused(why));
+        }
         if is_misread && !self.cells.is_empty() {
             let why = "would be compared letter by letter, because this field has texts. For that, write it in quotes";
             return Err(self.refused(&format!("{why}: \"{typed}\"")));

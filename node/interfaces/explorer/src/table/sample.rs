@@ -86,6 +86,21 @@ impl Sample {
         values.flat_map(|value| value.as_array().unwrap_or(std::slice::from_ref(value))).collect()
     }
 
+    /// A JSON object with the most decimal places of each member of the data that has numbers, for `fields.js`.
+    pub(crate) fn places(&self) -> String {
+        let data = self.data();
+        let mut members = BTreeMap::<&str, usize>::new();
+        for (name, value) in data.iter().filter_map(Value::as_object).flatten() {
+            if matches!(FieldType::of_value(value), Some(FieldType::Number | FieldType::Decimal)) {
+                let places =
+                    crate::data::plain(value).split_once('.').map_or(0, |(_, it)| it.len());
+                let most = members.entry(name).or_default();
+                *most = places.max(*most);
+            }
+        }
+        serde_json::Value::from_iter(members).to_string()
+    }
+
     /// A JSON object with the type of each member of the data, for `fields.js`.
     pub(crate) fn types(&self) -> String {
         let data = self.data();
