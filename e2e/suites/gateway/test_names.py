@@ -169,6 +169,43 @@ class Names(WithLedger):
         pay(replica, asset, "treasury", "customers:ann")
         self.assertEqual(names(api), ["customers:ann", "treasury"])
 
+    def test_only_a_new_write_keeps_an_erased_name_again(self) -> None:
+        api = self.serve(configure(self.stack))
+        body = {"asset": api.create("bank", "9"), "from": "bank", "to": "ann", "amount": "1"}
+
+        def write(transfer: Json, key: str) -> list[int]:
+            whole = {"atomic": True, "writes": [{"transfer": transfer}]}
+            each = {"atomic": False, "writes": [{"transfer": transfer, "idempotency_key": f"each-{key}"}]}
+            requests = ("transfers", transfer, key), ("writes", whole, f"whole-{key}"), ("writes", each, "")
+            return [api.ask("POST", *it).status for it in requests]
+
+        self.assertEqual(write(body, "first"), [200] * 3)
+        api.post("accounts/ann/erase-name", {"leave_shares": True})
+        self.assertEqual(write(body, "first"), [200] * 3)
+        self.assertEqual(write(body | {"amount": "99"}, "large"), [409, 409, 207])
+        self.assertEqual(names(api), ["bank"])
+        for atomic in True, False:
+            api.post("writes", {"atomic": atomic, "writes": [{"transfer": body}]})
+            self.assertEqual(names(api), ["bank", "ann"])
+            api.post("accounts/ann/erase-name", {"leave_shares": True})
+        api.post("transfers", body)
+        self.assertEqual(names(api), ["bank", "ann"])
+
+    def test_an_error_names_a_party_as_the_request_did_and_the_log_does_not(self) -> None:
+        config = configure(self.stack)
+        api = self.serve(config)
+        body = {"asset": api.create("payer:1", "9"), "from": "payer:1", "to": "reader:1", "amount": "10"}
+        self.assertIn("payer:1 can spend 9", api.ask("POST", "transfers", body).json["detail"])
+        whole, each = (
+            api.ask("POST", "writes", {"atomic": it, "writes": [{"transfer": body}]}) for it in (True, False)
+        )
+        for problem in whole.json, each.json["items"][0]["problem"]:
+            self.assertIn("payer:1 can spend 9", problem["detail"])
+        for field, reader in ("readers", "reader:1"), ("reader_addresses", api.open("other")["address"]):
+            sealed = {"amount": "1", "metadata": {"a": 1}, "seal": [{"field": "metadata.a", field: [reader]}]}
+            self.assertIn(f"{reader} has published no", api.ask("POST", "transfers", body | sealed).json["detail"])
+        self.assertNotRegex(config.with_name(f"{api.port}.log").read_text(), "payer:1|reader:1")
+
     def entries(self) -> list[Json]:
         """The newest entry of the ledger first."""
         outputs = request(PORT, "GET", "/api/v2/outputs?kind=statement&sort=-height&limit=2").json["items"]

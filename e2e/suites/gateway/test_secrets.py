@@ -12,7 +12,7 @@ from pathlib import Path
 
 from waiting import until
 
-from gateways import BASE_PORT, Caller, Json, Ledger, Replica, configure, metric, request, run
+from gateways import BASE_PORT, OPENAPI, Caller, Json, Ledger, Replica, configure, metric, request, run
 from sharded import ShardedLedger, ShardedReplica
 
 PORT = BASE_PORT + 170
@@ -164,6 +164,44 @@ class Secrets(unittest.TestCase):
         api.open("late")
         self.assertEqual(moved(), {"bank", "ann", "bob", "cy", "idle", "paid", "late"})
 
+    def test_an_account_that_wrote_just_before_a_change_moves_at_its_next_write(self) -> None:
+        self.api.post("transfers", payment(self.asset, "bank", "ann", "5"))
+        change = add_secret(self.config, *self.replicas) | {"moves": "at_next_write"}
+        writers = (self.api, "bank"), (self.other, "ann")
+        for caller, name in writers:
+            caller.post("transfers", payment(self.asset, name, "bank"))
+        self.api.post("secret-changes", change)
+        for caller, name in writers:
+            caller.post("transfers", payment(self.asset, name, "bank"))
+            self.assertTrue(is_replaced(PORT, caller.get(f"accounts/{name}")), name)
+
+    def test_a_replica_without_the_new_secret_stores_no_name_under_the_old_one(self) -> None:
+        old = Caller(self.serve(self.first_config, 2).port)
+        self.api.post("secret-changes", add_secret(self.config, *self.replicas) | {"moves": "at_next_write"})
+        for path, body in [("accounts", {"names": ["new"]}), ("transfers", payment(self.asset, "bank", "new"))]:
+            self.assertEqual(old.ask("POST", path, body).problem[:2], (503, "SIGNER_FAILED"))
+        self.assertEqual([it["name"] for it in self.api.get("accounts")["items"]], ["bank"])
+
+    def test_a_change_names_the_erased_accounts_that_it_cannot_move(self) -> None:
+        api = self.api
+        gone, back = api.open("gone"), api.open("back")
+        api.post("transfers", payment(self.asset, "bank", "gone"))
+        for name in "gone", "back":
+            api.post(f"accounts/{name}/erase-name", {"leave_shares": True})
+        api.open("back")
+        change = add_secret(self.config, *self.replicas)
+        answer = api.post("secret-changes", change)
+        self.assertEqual((answer["accounts"], answer.get("not_moved")), (2, [gone["address"]]))
+        self.assertEqual([is_replaced(PORT, it) for it in (gone, back)], [False, True])
+        refusal = api.ask("POST", "transfers", payment(self.asset, "bank", "gone", "999999"))
+        self.assertEqual(refusal.problem[:2], (409, "INSUFFICIENT_FUNDS"))
+        self.assertTrue(is_replaced(PORT, gone), "it moves before anything can be paid to it")
+        answer = api.post("secret-changes", change)
+        self.assertEqual((answer["accounts"], answer.get("not_moved")), (2, None))
+
+    def test_the_schema_requires_the_choice_of_moves(self) -> None:
+        self.assertIn("moves", OPENAPI["components"]["schemas"]["SecretChange"]["required"])
+
     def test_no_payment_fails_during_a_change_and_a_later_one_asks_for_no_signer(self) -> None:
         payers = [f"payers:{number}" for number in range(6)]
         for name in payers:
@@ -223,7 +261,7 @@ class Secrets(unittest.TestCase):
             taken = run("key", "replace", f"--key={key}", f"--successor={key}.new", f"--url={self.ledger.urls}")
             self.assertEqual(taken.returncode, 0, taken.stderr)
         change = add_secret(self.config, *self.replicas)
-        refusal = self.api.ask("POST", "secret-changes", {"fingerprint": "0" * 16})
+        refusal = self.api.ask("POST", "secret-changes", change | {"fingerprint": "0" * 16})
         self.assertEqual(refusal.problem, (400, "FIELD_VALUE", "fingerprint"))
         self.assertEqual(self.api.post("secret-changes", change)["lost"], ["kept"])
         for path, body in [("accounts", {"names": ["unused"]}), ("transfers", payment(self.asset, "bank", "unused"))]:

@@ -116,6 +116,29 @@ class Totals(Case):
         told = [it["data"] for it in Receiver.events if it["type"] == "io.cairndb.names.erased"]
         self.assertEqual(told, [{"erased_names": 1}])
 
+    def test_an_election_that_erases_the_remnant_of_a_name_stops_totals_until_they_are_confirmed(self) -> None:
+        api = self.serve(self.config)
+        asset = api.create("bank", "9")
+        pay(api, asset, "bank", "ann", "1")
+        api.post("accounts/ann/erase-name", {"leave_shares": True})
+        self.assertEqual(problems(api), {(200, None)})
+        outputs = request(PORT, "GET", "/api/v2/outputs?kind=statement&sort=-height&limit=3").json["items"]
+        remnant = next(it["transaction_id"] for it in outputs if "remnant" in (it.get("metadata") or {}))
+        member = f"--key={self.ledger.folder}/members/validator-0.key"
+        self.command("erase", remnant, "--vote", "--yes", member, f"--url={self.ledger.urls}")
+        path = f"/api/v2/transactions/{remnant}"
+        until("the election has erased it", lambda: "remnant" not in request(PORT, "GET", path).text)
+        fresh = self.serve(self.config, 1)
+        self.assertEqual(problems(fresh) | problems(api), {(409, "ACCOUNTS_UNCONFIRMED")})
+        api.post("accounts", {"names": ["ann"], "complete": True})
+        self.assertEqual(problems(fresh) | problems(api), {(200, None)})
+        self.assertEqual([it.get("name") for it in fresh.get("accounts")["items"]], ["bank", "ann"])
+
+    def test_a_confirmation_needs_no_names(self) -> None:
+        api = self.serve(self.config)
+        self.assertEqual(api.post("accounts", {"complete": True})["items"], [])
+        self.assertEqual(api.ask("POST", "accounts", {}).problem, (400, "FIELD_MISSING", "names"))
+
     def test_no_total_lacks_an_account_whose_key_was_exported(self) -> None:
         api, theirs = self.serve(self.config), self.serve(configure(self.stack), 1)
         address = self.export("customers:ann")[1]

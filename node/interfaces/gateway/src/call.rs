@@ -1,6 +1,7 @@
 //! One request, as a task: its checks, its log, and what its handler needs.
 
 pub(crate) mod log;
+mod parties;
 
 use std::{
     slice,
@@ -139,6 +140,7 @@ async fn handle(call: &Call<'_>) -> Answer {
     if call.route.is_write() {
         call.confirm_conflicts(slice::from_mut(&mut result)).await;
     }
+    call.name_parties(slice::from_mut(&mut result)).await;
     result
 }
 

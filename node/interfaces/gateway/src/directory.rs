@@ -3,6 +3,7 @@
 //!
 //! With one secret, a write blocks here only in its turn, so the directory takes none of the calls' threads.
 
+mod erased_remnants;
 mod for_feed;
 mod scopes;
 mod whole;
@@ -20,12 +21,13 @@ use std::{
 use cairn_base::clock::Stopwatch;
 use cairn_client::{
     Client, Error, ErrorCode, PaymentError, PublicKey, Sent, TransactionId,
-    directory::{self, KnownEntries, NameFilter, NameList, SecretInForce, Slot},
+    directory::{self, KnownEntries, NameFilter, NameList, Remnants, SecretInForce, Slot},
     keys::MasterSecret,
 };
 use parking_lot::Mutex;
 use tokio::task::block_in_place;
 
+use self::erased_remnants::ErasedRemnants;
 pub(crate) use self::{scopes::Scope, whole::note_export};
 use crate::{
     Accounts, LOG_TARGET,
@@ -51,6 +53,7 @@ pub(crate) struct Directory {
     /// See [`note_export`].
     exports_file: PathBuf,
     memory: Mutex<CheckedMemory>,
+    erased_remnants: Mutex<ErasedRemnants>,
     slots: SharedLookup<PublicKey, Result<Slots, NotKept>>,
     /// The turn to ask whether a name was erased.
     checking: tokio::sync::Mutex<()>,
@@ -58,7 +61,8 @@ pub(crate) struct Directory {
     declaring: tokio::sync::Mutex<()>,
 }
 
-type Slots = Arc<HashMap<PublicKey, Slot>>;
+/// Each with whether it is empty, and its account has a remnant.
+type Slots = Arc<HashMap<PublicKey, (Slot, bool)>>;
 
 /// An error of the library, in a form that several calls can have.
 #[derive(Clone)]
@@ -109,6 +113,7 @@ impl Directory {
             entries,
             exports_file,
             memory: Mutex::new(memory),
+            erased_remnants: Mutex::default(),
             slots: SharedLookup::default(),
             checking: tokio::sync::Mutex::new(()),
             declaring: tokio::sync::Mutex::new(()),
@@ -150,10 +155,19 @@ impl Directory {
 
     /// Commits those of these names which the ledger lacks. A write waits for that, so no shares go to a name that is lost,
     /// and no sum lacks an account.
-    pub(crate) async fn keep(&self, call: &Call<'_>, names: &[&str]) -> Result<(), Rejection> {
+    ///
+    /// It leaves out the erased names, and returns them: the write may be a repetition or be refused, and sums have those
+    /// accounts by their remnants.
+    pub(crate) async fn keep<'n>(
+        &self,
+        call: &Call<'_>,
+        names: &[&'n str],
+    ) -> Result<Vec<&'n str>, Rejection> {
         let why = "nothing was sent, because the name of a new account was not kept";
-        match self.commit_missing(call, names).await {
-            Ok(_) => Ok(()),
+        let mut erased = Vec::new();
+        let outcome = self.commit_missing(call, names, Some(&mut erased)).await;
+        match outcome {
+            Ok(_) => Ok(erased),
             // The outcome of an entry says nothing about that of the write.
             Err(NotKept { outage: Some(error), .. }) => {
                 Err(Rejection::own(LEDGER_UNAVAILABLE, format!("{why}: {error}")))
@@ -163,6 +177,17 @@ impl Directory {
                 (rejection.0.field, rejection.0.id) = (None, None);
                 Err(rejection)
             }
+        }
+    }
+
+    /// Keeps erased names again, after a new write has named them. That write stands whatever becomes of this.
+    pub(crate) async fn keep_again(&self, call: &Call<'_>, names: &[&str]) {
+        if names.is_empty() {
+            return;
+        }
+        if let Err(NotKept { rejection, .. }) = self.commit_missing(call, names, None).await {
+            let (request_id, code) = (call.request_id, rejection.0.code.as_str());
+            tracing::warn!(target: LOG_TARGET, request_id, code, "an erased name was not kept again");
         }
     }
 
@@ -203,7 +228,7 @@ impl Directory {
     /// Keeps these names, and returns the new entries.
     pub(crate) fn enter(&self, call: &Call<'_>, names: &[&str]) -> Result<Vec<Sent>, Rejection> {
         call.request.add_debt(names.len().saturating_sub(1));
-        block_on(self.commit_missing(call, names)).map_err(|failure| failure.rejection)
+        block_on(self.commit_missing(call, names, None)).map_err(|failure| failure.rejection)
     }
 
     /// Up to `limit` names that pass a test, from the parameter `cursor` on.
@@ -234,7 +259,13 @@ impl Directory {
         Ok(erasure)
     }
 
-    async fn commit_missing(&self, call: &Call<'_>, names: &[&str]) -> Result<Vec<Sent>, NotKept> {
+    /// With `erased`, the erased names go there, and not to the ledger.
+    async fn commit_missing<'n>(
+        &self,
+        call: &Call<'_>,
+        names: &[&'n str],
+        mut erased: Option<&mut Vec<&'n str>>,
+    ) -> Result<Vec<Sent>, NotKept> {
         let client = call.client;
         let memory = self.memory_for_task(client).await;
         let mut unknown = HashMap::new();
@@ -252,11 +283,15 @@ impl Directory {
         let slots = self.slots.join(&keys, read).await?;
         let mut missing = Vec::new();
         for (key, name) in unknown {
-            let slot = slots[&key];
-            match slot.entry {
-                Some(_) => memory.names.insert(key, name.into()),
-                None => missing.push((name, slot)),
+            let (slot, has_remnant) = slots[&key];
+            match (slot.entry, erased.as_mut()) {
+                (Some(_), _) => memory.names.insert(key, name.into()),
+                (None, Some(erased)) if has_remnant => erased.push(name),
+                (None, _) => missing.push((name, slot)),
             }
+        }
+        if let Some(erased) = erased.filter(|erased| !erased.is_empty()) {
+            self.secret_for(call, erased).await?;
         }
         if missing.is_empty() {
             return Ok(Vec::new());
@@ -276,7 +311,33 @@ impl Directory {
         keys.dedup();
         client.chain_for_terms()?;
         let slots = self.entries.slots(client, &keys)?;
-        Ok(Arc::new(keys.into_iter().zip(slots).collect()))
+        let mut remnants = Arc::<Remnants>::default();
+        if slots.iter().any(|slot| slot.entry.is_none()) {
+            // With one secret nothing else asks the ledger, and a replaced secret must encrypt no new name.
+            if self.entries.only_secret().is_some() {
+                self.entries.check_secrets(client)?;
+            }
+            match self.entries.remnants(client) {
+                Err(error) if error.is_pruned() => {}
+                read => remnants = read?,
+            }
+        }
+        let marked = |slot: Slot| (slot, slot.entry.is_none() && remnants.has(&slot.account));
+        Ok(Arc::new(keys.into_iter().zip(slots.into_iter().map(marked)).collect()))
+    }
+
+    /// The secret in force. Once a change has moved all accounts, these move to it now, before anything is paid to them.
+    async fn secret_for(&self, call: &Call<'_>, names: &[&str]) -> Result<SecretInForce, NotKept> {
+        let threads = &call.service.threads;
+        let secret = match self.entries.only_secret() {
+            Some(secret) => secret,
+            None => threads.run(|| self.entries.secret_in_force(call.client)).await?,
+        };
+        if secret.moves_all {
+            let moved = call.move_all(names, secret.number).await;
+            moved.map_err(|rejection| NotKept { rejection, outage: None })?;
+        }
+        Ok(secret)
     }
 
     /// The entries of all waiting calls share a round of the client. Once a change has moved all accounts, a new one moves
@@ -287,16 +348,8 @@ impl Directory {
         memory: &Memory,
         missing: &[(&str, Slot)],
     ) -> Result<Vec<Sent>, NotKept> {
-        let threads = &call.service.threads;
-        let secret = match self.entries.only_secret() {
-            Some(secret) => secret,
-            None => threads.run(|| self.entries.secret_in_force(call.client)).await?,
-        };
-        if secret.moves_all {
-            let names = Vec::from_iter(missing.iter().map(|(name, _)| *name));
-            let moved = call.move_all(&names, secret.number).await;
-            moved.map_err(|rejection| NotKept { rejection, outage: None })?;
-        }
+        let names = Vec::from_iter(missing.iter().map(|(name, _)| *name));
+        let secret = self.secret_for(call, &names).await?;
         let Class(class) = self.class(call, memory).await?;
         let mut requests = Vec::new();
         for (name, slot) in missing {

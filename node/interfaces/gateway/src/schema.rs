@@ -309,7 +309,11 @@ fn check_object<'a>(
         let place = Place::Member(&place, field.name);
         match object.get(field.name) {
             None | Some(Value::Null) if field.is_required => {
-                return Err(place.rejection(ErrorCode::FieldMissing, "is missing"));
+                let why = match field.kind {
+                    Kind::Word(..) => format!("is missing. {}", field.description),
+                    _ => "is missing".to_owned(),
+                };
+                return Err(place.rejection(ErrorCode::FieldMissing, &why));
             }
             Some(Value::Null) if !field.takes_null => {
                 let why = "is null: give a value, or leave the field out if you mean its default";

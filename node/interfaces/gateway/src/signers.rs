@@ -121,7 +121,7 @@ impl Call<'_> {
     }
 
     fn look_up_signer(&self, later: &LaterKeys, name: &str) -> Result<Arc<SigningKey>, Rejection> {
-        let recoveries = self.client.recoveries_noticed();
+        let (recoveries, asked) = (self.client.recoveries_noticed(), Stopwatch::start());
         let (mut source, mut formers) = self.present_source(later, name)?;
         if source < self.source_under(later, name, usize::MAX) {
             let secret = self.service.directory.secret_in_force(self.ledger.first())?.number;
@@ -144,7 +144,7 @@ impl Call<'_> {
             })
         };
         let key = Arc::new(present.with_formers(formers.into_iter().map(former).collect()));
-        let age = (!is_last).then(Stopwatch::start);
+        let age = (!is_last).then_some(asked);
         later.remember(KnownSigner { name: name.into(), key: Arc::clone(&key), recoveries, age });
         Ok(key)
     }

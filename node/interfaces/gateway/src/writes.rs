@@ -45,9 +45,9 @@ pub(crate) async fn commit(call: &Call<'_>, plan: Planner, answer: Answerer) -> 
             Err(rejection) => return threads.run(|| unplanned(call, rejection, answer)).await,
         };
         call.request.add_debt(steps.len().saturating_sub(1));
-        call.keep_own_names().await?;
+        let erased = call.keep_own_names().await?;
         let has_chosen_key = steps.iter().any(Step::can_be_overtaken);
-        let outcome = call.write(steps).await;
+        let outcome = call.write(steps, &erased).await;
         if is_brief && outcome.is_ok() {
             return answer(call, outcome);
         }
@@ -80,6 +80,11 @@ impl Rivals {
         }
         Ok(true)
     }
+}
+
+/// Whether the write is committed, and no repetition.
+fn is_new(outcome: &Outcome) -> bool {
+    outcome.as_ref().is_ok_and(|sent| sent.iter().any(|it| !it.resubmitted))
 }
 
 fn is_overtaken(outcome: &Outcome) -> bool {
@@ -116,9 +121,9 @@ impl<'a> Call<'a> {
         self.mentions.iter().filter_map(|mention| mention.name)
     }
 
-    /// Commits those names that the directory lacks, for a handler that has a thread.
+    /// Commits those names that the directory lacks, except erased ones, for a handler that has a thread.
     pub(crate) fn keep_names(&self, names: &[&str]) -> Result<(), Rejection> {
-        block_on(self.service.directory.keep(self, names))
+        block_on(self.service.directory.keep(self, names)).map(drop)
     }
 
     /// Makes requests in their order: see [`cairn_client::Client::write_each`]. Those that a move of their account has
@@ -145,13 +150,14 @@ impl<'a> Call<'a> {
         outcomes
     }
 
-    async fn keep_own_names(&self) -> Result<(), Rejection> {
+    /// Returns those that stay erased.
+    async fn keep_own_names(&self) -> Result<Vec<&'a str>, Rejection> {
         let names = Vec::from_iter(self.names());
         self.service.directory.keep(self, &names).await
     }
 
-    /// Commits steps under its idempotency key.
-    async fn write(&self, steps: Vec<Step>) -> Outcome {
+    /// Commits steps under its idempotency key. If they are new, it keeps the `erased` names again.
+    async fn write(&self, steps: Vec<Step>, erased: &[&str]) -> Outcome {
         if steps.is_empty() {
             return Ok(Vec::new());
         }
@@ -162,6 +168,10 @@ impl<'a> Call<'a> {
         if planned_at != Some(self.client.recoveries_noticed()) {
             let _ = self.keep_own_names().await;
         }
-        outcome.expect("each request has an outcome")
+        let outcome = outcome.expect("each request has an outcome");
+        if is_new(&outcome) {
+            self.service.directory.keep_again(self, erased).await;
+        }
+        outcome
     }
 }

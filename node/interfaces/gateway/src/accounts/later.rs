@@ -11,7 +11,8 @@ use cairn_client::{PublicKey, SigningKey, keys::MasterSecret};
 use super::{ACCOUNTS_REMEMBERED, Accounts, ExistingKey, cache::Cache, checked};
 
 /// An account that can still move is looked up so often. An offer is signed without a refusal that would show the move.
-const MOVABLE_FOR: Duration = Duration::from_secs(5);
+/// A change of the secret that moves no account is answered after this time, when all replicas know it.
+pub(crate) const MOVABLE_FOR: Duration = Duration::from_secs(5);
 
 /// The part of the keys that a reload replaces.
 pub(crate) struct LaterKeys {

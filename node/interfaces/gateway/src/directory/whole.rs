@@ -34,9 +34,11 @@ impl Directory {
         scopes: &[Scope],
     ) -> Result<Option<String>, Rejection> {
         let gaps = self.entries.gaps(call.client)?;
-        if let Some(height) = gaps.last
-            && !self.entries.is_complete(call.client, height)?
-        {
+        let unconfirmed = match gaps.last {
+            Some(height) if !self.entries.is_complete(call.client, height)? => Some(height),
+            _ => self.unconfirmed_election(call.client)?,
+        };
+        if let Some(height) = unconfirmed {
             let why = format!(
                 "the answer may lack accounts, because a recovery or an election in block {height} may have removed \
                  their names. Give the names that you still use to POST /v1/accounts, the last ones or none with \
@@ -50,7 +52,8 @@ impl Directory {
 
     /// Ends the refusals after a recovery or an election, at every replica.
     pub(crate) fn declare_complete(&self, call: &Call<'_>) -> Result<(), Rejection> {
-        Ok(self.entries.declare_complete(call.client, call.end)?)
+        self.entries.declare_complete(call.client, call.end)?;
+        Ok(self.confirm_election(call)?)
     }
 
     pub(crate) fn remnants(&self, call: &Call<'_>) -> Result<Arc<Remnants>, Rejection> {

@@ -53,6 +53,9 @@ pub(crate) fn enter(call: &Call<'_>) -> Answer {
     const COMPLETE: &str = "complete";
     let (names, is_complete) =
         (call.body.texts("names"), call.body.boolean(COMPLETE) == Some(true));
+    if !is_complete && !call.body.mentions("names") {
+        return Err(call.body.missing("names"));
+    }
     let all = Mention { field: COMPLETE.to_owned(), role: Role::AllHolders, name: None };
     if is_complete && call.authorize_also(&[all]).is_err() {
         return Err(Rejection::at(

@@ -30,6 +30,7 @@ pub(crate) async fn write(call: &Call<'_>) -> Answer {
     }
     let mut answers = each::commit(call).await;
     call.confirm_conflicts(&mut answers).await;
+    call.name_parties(&mut answers).await;
     Ok(threads.run(|| results(call, answers)).await)
 }
 

@@ -1,11 +1,17 @@
 //! Changes the secret, and moves an account to a signer.
 
-use cairn_client::{ErrorCode, directory::NameFilter, keys::parse_key, ledger::protocol::Protocol};
+use cairn_client::{
+    ErrorCode, PublicKey,
+    directory::{ListedName, NameFilter},
+    keys::{address_of, parse_key},
+    ledger::protocol::Protocol,
+};
+use tokio::time::sleep;
 
 use super::{Answer, accounts::limit};
 use crate::{
     LOG_TARGET,
-    accounts::later::Source,
+    accounts::later::{MOVABLE_FOR, Source},
     call::Call,
     grants::{Mention, Role},
     rejection::Rejection,
@@ -19,15 +25,12 @@ const FINGERPRINT: &str = "fingerprint";
 /// The values of the field `moves`.
 pub(crate) const MOVES: [&str; 2] = ["at_next_write", "all_now"];
 
-const NO_CHOICE: &str = "is missing, and nothing was changed. With \"at_next_write\", each account moves when it next \
-                         writes, and earlier secrets control it until then. If one has leaked, use \"all_now\": every \
-                         reader of the ledger can then tell that these addresses, and all that you open later, belong together";
-
 const AT_NEXT_WRITE: &str = "earlier secrets still control each account until its next write, and can disturb the list of \
                              names: if one has leaked, repeat this with \"moves\": \"all_now\"";
 
 const ALL_NOW: &str = "the ledger shows that these addresses belong together. Earlier secrets still control each account \
-                       whose name is not kept, until its first use: give the names that you know to POST /v1/accounts";
+                       whose name is not kept, such as those in `not_moved`, until its first use: give the names that you \
+                       know to POST /v1/accounts";
 
 const EFFECTS: &str =
     "The move of an account ends its allowances, its open offers and the use of its exported key";
@@ -37,28 +40,75 @@ pub(crate) async fn change(call: &Call<'_>) -> Answer {
     let (threads, directory) = (&call.service.threads, &call.service.directory);
     let secret = threads.run(|| wanted_secret(call)).await?;
     let limit = limit(call)?.unwrap_or(PAGE_SIZE);
-    let no_choice = || call.body.rejection("moves", ErrorCode::FieldMissing, NO_CHOICE);
-    let moves_all = call.body.text("moves").ok_or_else(no_choice)? == MOVES[1];
+    let moves_all = call.body.required("moves")? == MOVES[1];
     let pairs = threads.run(|| directory.moves_to(call, secret, moves_all)).await?;
     call.replace(&pairs).await?;
-    let (mut moved, mut lost, mut next) = (0, Vec::new(), None);
+    let (mut moved, mut lost, mut not_moved, mut next) = (0, Vec::new(), Vec::new(), None);
     if moves_all {
         let list = threads
-            .run(|| directory.list(call, limit, NameFilter { name: &|_| true, remnant: None }))
+            .run(|| {
+                directory.list(
+                    call,
+                    limit,
+                    NameFilter { name: &|_| true, remnant: Some(&|_| true) },
+                )
+            })
             .await?;
-        let names = Vec::from_iter(list.names.iter().map(|listed| listed.name.as_str()));
+        let (names, erased) = threads.run(|| names_and_erased(call, list.names)).await?;
+        let names = Vec::from_iter(names.iter().map(String::as_str));
         lost = call.move_accounts(&names, secret).await?;
+        not_moved = threads.run(|| under_earlier_secrets(call, erased, secret)).await?;
         (moved, next) = (names.len() - lost.len(), list.next.as_ref().map(ToString::to_string));
+    } else {
+        sleep(MOVABLE_FOR).await;
     }
     let (fingerprint, is_complete) = (call.body.required(FINGERPRINT)?, next.is_none());
     let warning = if moves_all { ALL_NOW } else { AT_NEXT_WRITE };
-    tracing::warn!(target: LOG_TARGET, fingerprint, is_complete, lost = lost.len(), "a later secret is in force; earlier secrets still control the accounts that have not moved");
+    tracing::warn!(target: LOG_TARGET, fingerprint, is_complete, lost = lost.len(), not_moved = not_moved.len(), "a later secret is in force; earlier secrets still control the accounts that have not moved");
     let answer = Object::default()
         .json("complete", &is_complete)
         .json("accounts", &moved)
         .texts("lost", &lost)
+        .texts("not_moved", &not_moved)
         .text("warning", &format!("{warning}. {EFFECTS}"));
     Ok(Reply::of(answer.optional_text("next", next)))
+}
+
+/// The names of these accounts, and the keys of those that have none. One with a remnant may have its name again.
+fn names_and_erased(
+    call: &Call<'_>,
+    accounts: Vec<ListedName>,
+) -> Result<(Vec<String>, Vec<PublicKey>), Rejection> {
+    let nameless = accounts.iter().filter(|it| it.remnant.is_some()).map(|it| it.key).collect();
+    let mut kept = call.service.directory.own_names(call.service, nameless)?;
+    let (mut names, mut erased) = (Vec::new(), Vec::new());
+    for ListedName { name, remnant, key, .. } in accounts {
+        match if remnant.is_some() { kept.remove(&key) } else { Some(name) } {
+            Some(name) => names.push(name),
+            None => erased.push(key),
+        }
+    }
+    Ok((names, erased))
+}
+
+/// The addresses of those accounts that an earlier secret may control. Keys follow from names, so only the number of an
+/// account's moves tells: each leads to a later secret.
+fn under_earlier_secrets(
+    call: &Call<'_>,
+    mut erased: Vec<PublicKey>,
+    secret: usize,
+) -> Result<Vec<String>, Rejection> {
+    let accounts = &call.service.accounts;
+    let with_files = Vec::from_iter(accounts.names_with_files().map(|it| accounts.public_key(it)));
+    erased.retain(|key| !with_files.contains(key));
+    let chains = call.client.read_each(&erased, |client, key| client.successors(key));
+    let mut addresses = Vec::new();
+    for (key, chain) in erased.iter().zip(chains) {
+        if chain?.successors.len() < secret {
+            addresses.push(address_of(key));
+        }
+    }
+    Ok(addresses)
 }
 
 /// The number of the secret in the request, if it may come into force.

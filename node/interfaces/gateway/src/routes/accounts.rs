@@ -55,7 +55,7 @@ const EXPIRED_HOLDS: Field = optional(
 const NEW_NAMES: Schema = Schema {
     name: "NewNames",
     fields: &[
-        required("names", List(&Name(Signer)), "The names of up to 100 accounts"),
+        not_null("names", List(&Name(Signer)), "The names of up to 100 accounts. Only a request with `complete` can leave it out"),
         optional("complete", Boolean, "After the error `ACCOUNTS_UNCONFIRMED`, confirms that with this request you have opened all accounts again. The grant must have all accounts"),
     ],
 };

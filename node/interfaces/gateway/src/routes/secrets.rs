@@ -19,7 +19,7 @@ const ACCOUNTS_OF_PAGE: Field =
 #[rustfmt::skip]
 const SECRET_CHANGE: Schema = Schema { name: "SecretChange", fields: &[
     required("fingerprint", Text, "The fingerprint of a secret in `later_secret_files`. Every replica must have that secret"),
-    optional("moves", Word("SecretMoves", &secrets::MOVES), "It has no default, and must be given. `at_next_write`: earlier secrets control each account until it writes. `all_now`, for a leaked secret: the ledger then shows that the addresses belong together"),
+    required("moves", Word("SecretMoves", &secrets::MOVES), "With `at_next_write`, earlier secrets control each account until it writes. With `all_now`, which is for a leaked secret, the ledger shows that your addresses belong together, also those that you open later"),
 ]};
 
 #[rustfmt::skip]
@@ -27,6 +27,7 @@ const MOVED_ACCOUNTS: Schema = Schema { name: "MovedAccounts", fields: &[
     required("complete", Boolean, "False until the last page: repeat the request with `next` as its `cursor`"),
     required("accounts", NUMBER,  "The accounts of this page for which no earlier secret signs; 0 with `at_next_write`"),
     optional("lost",     TEXTS,   "The accounts of this page that the gateway cannot move, because their keys were replaced by keys that it lacks"),
+    optional("not_moved", TEXTS,  "The addresses of this page whose names are erased, and which an earlier secret may still control. An account cannot move without its name: give that to `POST /v1/accounts`, and erase it again"),
     required("warning",  Text,    "What earlier secrets still control, what the ledger shows, and what a move ends"),
     NEXT,
 ]};

@@ -152,8 +152,8 @@ impl<'a> AtomicList<'a> {
                 Err(rejection) => return service.threads.run(|| self.unplanned(rejection)).await,
             };
             self.call.request.add_debt(plan.steps.len().saturating_sub(self.elements.len()));
-            self.call.keep_own_names().await?;
-            let outcome = self.call.write(plan.steps.clone()).await;
+            let erased = self.call.keep_own_names().await?;
+            let outcome = self.call.write(plan.steps.clone(), &erased).await;
             if !(plan.steps.iter().any(Step::can_be_overtaken) && rivals.have_grown(&outcome)?) {
                 return service.threads.run(|| self.answers(plan, outcome)).await;
             }

@@ -13,7 +13,7 @@ use cairn_client::{
     writes::{Change, Step, WriteRequest},
 };
 
-use super::{Outcome, element::Element, is_overtaken, unplanned};
+use super::{Outcome, element::Element, is_new, is_overtaken, unplanned};
 use crate::{
     call::{Call, log},
     handlers::{Answer, authority::is_plain_freeze},
@@ -220,14 +220,23 @@ impl<'a, 'list> Progress<'a, 'list> {
         if pending.is_empty() {
             return;
         }
-        let names = names_in(&pending);
-        if let Err(rejection) = list.service.directory.keep(list, &names).await {
-            for Pending { element, .. } in &pending {
-                self.end(element, Err(rejection.clone()));
+        let names = Vec::from_iter(names_in(pending.iter()));
+        let mut erased = match list.service.directory.keep(list, &names).await {
+            Ok(erased) => erased,
+            Err(rejection) => {
+                for Pending { element, .. } in &pending {
+                    self.end(element, Err(rejection.clone()));
+                }
+                return;
             }
-            return;
-        }
+        };
         let outcomes = list.submit_each(requests).await;
+        if !erased.is_empty() {
+            let new = pending.iter().zip(&outcomes).filter(|(_, outcome)| is_new(outcome));
+            let written = names_in(new.map(|(pending, _)| pending));
+            erased.retain(|name| written.contains(name));
+        }
+        list.service.directory.keep_again(list, &erased).await;
         let is_recovered = list.notices_recovery();
         let overtaken =
             list.service.threads.run(|| self.answer_all(pending, outcomes, is_recovered)).await;
@@ -284,9 +293,8 @@ impl<'a, 'list> Progress<'a, 'list> {
     }
 }
 
-fn names_in<'a>(pending: &[Pending<'a>]) -> Vec<&'a str> {
-    let names: HashSet<_> = pending.iter().flat_map(|it| it.element.call.names()).collect();
-    Vec::from_iter(names)
+fn names_in<'a: 'b, 'b>(pending: impl Iterator<Item = &'b Pending<'a>>) -> HashSet<&'a str> {
+    pending.flat_map(|it| it.element.call.names()).collect()
 }
 
 fn keyed(element: Element<'_>) -> Result<Element<'_>, Rejection> {
