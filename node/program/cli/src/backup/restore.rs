@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use cairn_archive::{backup::GENESIS, ledger::Destination};
+use cairn_archive::{
+    backup::{GENESIS, blocks_at},
+    ledger::Destination,
+};
 use cairn_base::{
     clock::Stopwatch,
     exit::{ExitCode, Failure},
@@ -24,7 +27,9 @@ pub(super) fn run(source: &Source, to: &dyn Destination) -> Result<Printed, Fail
     let abandoned = blocks.abandoned(&terminal).map_err(failure)?;
     let audit = blocks.restore(to, &terminal).map_err(failure)?;
     let mut printed = source.summary("restored", &blocks, &audit, watch.seconds());
-    abandoned::add(&abandoned, &mut printed);
+    let later = blocks_at(source.place().to_owned(), blocks.trusted().genesis());
+    let upgrade = abandoned::upgrade(&abandoned, audit.federation(), &later);
+    abandoned::add(&abandoned, upgrade, &mut printed);
     Ok(printed)
 }
 

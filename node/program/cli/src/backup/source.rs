@@ -49,6 +49,10 @@ impl Source {
         Ok(trusted.map(|it| it.genesis().chain().to_string()).or(named))
     }
 
+    pub(super) fn place(&self) -> &Path {
+        &self.from
+    }
+
     pub(super) fn open(&self) -> Result<Backup, Failure> {
         Backup::open(open_place(&self.from)?).map_err(failure)
     }
