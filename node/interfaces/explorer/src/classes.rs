@@ -22,7 +22,9 @@ use cairn_search::{Label, PageToken, Rows, Selection};
 use maud::{Markup, html};
 
 use crate::{
-    Page, csv_file, data, erased, filters, home, layout, lines, links, moves,
+    Page, data,
+    downloads::{Turn, csv_file},
+    erased, filters, home, layout, lines, links, moves,
     reader::{self, Reader},
     register, respond, respond_failure, schema,
     table::{self, Table},
@@ -152,13 +154,17 @@ async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiE
             });
         }
         let table = Arc::clone(&table);
-        let (text, is_partial) =
-            reader::read(api, height, move |reader| table::csv_text(reader, &table)).await?;
+        let turn = Turn::wait().await?;
+        let reading = reader::read(api, height, move |reader| {
+            let (text, is_partial) = table::csv_text(reader, &table)?;
+            Ok((turn.into_file(text), is_partial))
+        });
+        let (file, is_partial) = reading.await?;
         // Only the name of a class gets as far as the name of the file.
         if !is_partial {
-            return Ok(csv_file(&name, height, text));
+            return Ok(csv_file(&name, height, file));
         } else if format == table::PARTIAL_CSV {
-            return Ok(csv_file(&format!("INCOMPLETE-{name}"), height, text));
+            return Ok(csv_file(&format!("INCOMPLETE-{name}"), height, file));
         }
     }
     let is_refused = table.is_refused() || format.is_some();

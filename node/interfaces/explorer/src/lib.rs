@@ -7,6 +7,7 @@
 //! | `home`, `lists`, `classes`, `asset`, `records`, `key`, `movements`, `transaction`, `receipt`, `blocks`, `federation`, `links`, `moves`, `find` | pages |
 //! | `verify`, `trial`, `editing`, `session` | people verify receipts, write, edit records, and sign in |
 //! | `reader`, `names` | the reads of one page; keys with their names, and assets with their classes |
+//! | `downloads` | CSV files, and the limit on how many exist at a time |
 //! | `openings` | the pages and links that a reader of classes gets |
 //! | `effect`, `event`, `refund` | the senders, shares and recipients of a transaction and of a group; the payment of a refund |
 //! | `table`, `activity`, `lines`, `provenance`, `holdings`, `attestations`, `elections`, `schema`, `data`, `sealed`, `erased` | parts of pages |
@@ -44,6 +45,7 @@ mod blocks;
 mod classes;
 mod conditions;
 mod data;
+mod downloads;
 mod editing;
 mod effect;
 mod elections;
@@ -302,18 +304,6 @@ fn html(status: StatusCode, text: impl Into<Body>, policy: HeaderValue) -> Respo
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
     ];
     (status, headers, text.into()).into_response()
-}
-
-/// A CSV file to save. `name` has only characters that need no escape.
-fn csv_file(name: &str, height: Height, text: String) -> Response {
-    let disposition = format!("attachment; filename=\"{name}-{height}.csv\"");
-    let headers = [
-        (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
-        (header::CONTENT_DISPOSITION, &disposition),
-        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (header::CACHE_CONTROL, "no-store"),
-    ];
-    with_height(height, (headers, text).into_response())
 }
 
 async fn file(PathSegment(name): PathSegment) -> Response {

@@ -16,7 +16,10 @@ use cairn_api_types::{
 use cairn_query::{At, Query, StoreError};
 
 use super::{AccountStatement, FILTERS, Scope, refuse};
-use crate::{csv_file, respond_failure};
+use crate::{
+    downloads::{Turn, csv_file},
+    respond_failure,
+};
 
 /// Most movements of a file, and balances.
 const ROWS_MAX: usize = if cfg!(test) { 150 } else { 10_000 };
@@ -45,6 +48,7 @@ async fn file(
 ) -> Result<Response, ApiError> {
     let scope = Scope::of(api, key, parameters).await?;
     let owner = scope.owner;
+    let turn = Turn::wait().await?;
     let statement = scope.read(api, None, ROWS_MAX).await?;
     let too_much = ApiError::TooMuch(format!(
         "a download has at most {ROWS_MAX} movements and assets, from {} MiB of transactions: choose a shorter \
@@ -58,7 +62,7 @@ async fn file(
         let entries = entries::complete_movements(query, &statement.movements.items, BYTES_MAX)?;
         let is_whole = entries.len() == statement.movements.items.len();
         let found = is_whole.then(|| text(query, scope, &statement, &entries)).transpose()?;
-        Ok(At { height: scope.closing, found })
+        Ok(At { height: scope.closing, found: found.map(|text| turn.into_file(text)) })
     });
     let [since, until] = ends(scope);
     let day = |word, end: Option<LocalTime>| {
