@@ -50,6 +50,12 @@ fn a_stranger_reads_an_asset_of_a_public_class_with_the_command() {
 
     let shown = says("asset show stone/S-1");
     assert!(shown.contains(&lot) && !shown.contains("retiring"), "{shown}");
+    assert!(shown.contains("you may read only some classes"), "{shown}");
+    let shown = shell.value(&["asset", "show", "stone/S-1"]);
+    assert!(
+        shown["children_complete"] == false && shown["statements_complete"] == false,
+        "{shown}"
+    );
     assert!(says("asset history stone/S-1 --since 2020-01-01").contains(&stone));
     assert!(!says("asset history stone/S-1 --until 2020-01-01").contains(&stone));
     assert!(shell.fails(1, &["asset", "show", &lot]).contains("there is no asset"));

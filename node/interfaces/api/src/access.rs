@@ -509,6 +509,16 @@ impl Access {
         let settings = &self.settings;
         let is_remote = settings.anonymous_is_local && !is_local(request);
         let anonymous = if is_remote { Rights::NONE } else { settings.anonymous };
+        // Refusals tell whether hidden outputs exist. A key file cannot have this combination.
+        if right == Right::Write
+            && let ClientIdentity::Token(bearer) = identity
+            && !bearer.rights.read
+            && !bearer.classes.is_empty()
+        {
+            return Err(ApiError::Forbidden(
+                "a token that reads only some classes may not write: that needs a scope of `api.oidc.read` too",
+            ));
+        }
         if request.extensions().get::<InProcess>().is_some()
             || identity.rights(anonymous).includes(right)
         {

@@ -285,9 +285,9 @@ impl ApiSection {
         let is_closed = has_credentials || !public_classes.is_empty();
         let anonymous_is_local = anonymous.is_none() && !is_closed;
         let anonymous = anonymous_rights(anonymous.as_deref(), is_closed)?;
-        if anonymous.read && !public_classes.is_empty() {
+        if anonymous != Rights::NONE && !public_classes.is_empty() {
             return Err(
-                "api.public_classes: api.anonymous lets everybody read the whole ledger: remove \"read\" from it"
+                "api.public_classes: api.anonymous lets everybody read the other classes, or learn of them by writing: remove it"
                     .to_owned(),
             );
         }
@@ -619,6 +619,7 @@ mod tests {
         for (text, step) in [
             ("public_classes = ['stone']".to_owned(), "cairn class show"),
             (format!("public_classes = {ids}\nanonymous = ['read']"), "api.anonymous"),
+            (format!("public_classes = {ids}\nanonymous = ['write']"), "api.anonymous"),
             (format!("{OIDC}classes.some = {ids}"), "api.oidc.read"),
             (format!("{OIDC}read = ['some']\nclasses.some = {ids}"), "api.oidc.read"),
         ] {

@@ -9,7 +9,12 @@ use std::{
     sync::Arc,
 };
 
-use axum::{extract::Request, http::Method, middleware::Next, response::Response};
+use axum::{
+    extract::Request,
+    http::{HeaderName, HeaderValue, Method},
+    middleware::Next,
+    response::Response,
+};
 use cairn_api_types::AssetKind;
 use cairn_ledger::{
     block::Place,
@@ -36,6 +41,15 @@ use crate::{
 pub(crate) mod routes;
 
 const LOG_TARGET: &str = "cairn_node::api::readable";
+
+/// Marks an answer that may lack rows: a list has ended at a limit, or the client reads only some classes.
+pub(crate) const INCOMPLETE: HeaderName = HeaderName::from_static("cairn-incomplete");
+
+/// The most ids in a search text that are checked for a reader of classes.
+const SEARCHED_IDS_MAX: usize = 64;
+
+/// The combining acute accent.
+const ACCENT: char = '\u{301}';
 
 /// The most versions of one class that a delivery can bring.
 const DELIVERED_VERSIONS_MAX: usize = 128;
@@ -130,6 +144,41 @@ impl Readable {
             Err(StoreError::Pruned { .. }) => Ok(false),
             Err(error) => Err(error),
         }
+    }
+
+    /// Whether the transaction with this id is readable. It may block.
+    ///
+    /// A reader of classes sees only committed ones, because refused bytes can claim the id of a readable voucher.
+    pub fn shows_transaction(&self, query: &Query, id: &TransactionId) -> Result<bool, StoreError> {
+        if self.is_everything() {
+            return Ok(true);
+        }
+        Ok(query.committed_at(id, query.height())?.is_some() && self.shows(query, id)?)
+    }
+
+    /// The text with which to search by words. It may block.
+    ///
+    /// The search reads the transaction of each id in its text, and fails if that is pruned. That would tell a hidden id
+    /// from an unknown one. So both get an accent: they are then no ids, but match as the same words, because a search
+    /// ignores accents. A readable asset can mention them, as its parent or as the hash of a file.
+    pub fn search_text(&self, query: &Query, text: &str) -> Result<String, StoreError> {
+        let mut searched = text.to_owned();
+        if self.is_everything() {
+            return Ok(searched);
+        }
+        let (mut start, mut ids) = (0, 0);
+        for piece in text.split_inclusive(|c: char| !c.is_ascii_alphanumeric()) {
+            let word = piece.trim_end_matches(|c: char| !c.is_ascii_alphanumeric());
+            if let Ok(id) = word.parse::<TransactionId>() {
+                ids += 1;
+                if ids > SEARCHED_IDS_MAX || !self.shows_transaction(query, &id)? {
+                    searched.insert(start + 1, ACCENT);
+                    start += ACCENT.len_utf8();
+                }
+            }
+            start += piece.len();
+        }
+        Ok(searched)
     }
 }
 
@@ -290,7 +339,14 @@ impl Api {
         let readable = Readable::Classes(Arc::new(names));
         let (head, body) = request.into_parts();
         routes::check(self, &readable, &head).await?;
-        readable.scope(certified::intercept(self, Request::from_parts(head, body), next)).await
+        let is_v2 = head.uri.path().starts_with("/api/v2/");
+        let request = Request::from_parts(head, body);
+        let mut response = readable.scope(certified::intercept(self, request, next)).await?;
+        // Every answer has the mark, so it does not tell whether anything is hidden.
+        if is_v2 && response.status().is_success() {
+            response.headers_mut().insert(INCOMPLETE, HeaderValue::from_static("true"));
+        }
+        Ok(response)
     }
 }
 

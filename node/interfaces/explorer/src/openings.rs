@@ -29,11 +29,11 @@ const OPEN: &[(&str, Names)] = &[
     ("/explorer/assets/{id}/revisions", Names::Id),
     ("/explorer/classes", Names::Nothing),
     ("/explorer/classes/{name}", Names::Class),
-    ("/explorer/receipts/{id}", Names::Id),
+    ("/explorer/receipts/{id}", Names::Transaction),
     ("/explorer/search", Names::Nothing),
     ("/explorer/statements/{about}", Names::Nothing),
-    ("/explorer/transactions/{id}", Names::Id),
-    ("/explorer/verify/{id}", Names::Id),
+    ("/explorer/transactions/{id}", Names::Transaction),
+    ("/explorer/verify/{id}", Names::Transaction),
 ];
 
 /// What must be readable for a page to be shown.
@@ -43,6 +43,8 @@ pub(super) enum Names {
     Nothing,
     /// An asset or a transaction.
     Id,
+    /// A committed transaction.
+    Transaction,
     Class,
 }
 
@@ -57,6 +59,9 @@ impl Names {
         match self {
             Self::Nothing => Ok(true),
             Self::Id => bare(part).parse().map_or(Ok(false), |id| readable.shows(query, &id)),
+            Self::Transaction => {
+                bare(part).parse().map_or(Ok(false), |id| readable.shows_transaction(query, &id))
+            }
             Self::Class => Ok(readable.shows_class(&bare(part).to_lowercase())),
         }
     }

@@ -291,7 +291,8 @@ impl Reader {
         text: &str,
         most: usize,
     ) -> Result<Matches, ApiError> {
-        let words = Words::with_codes(text).among(self.readable.classes());
+        let text = self.readable.search_text(self.query(), text)?;
+        let words = Words::with_codes(&text).among(self.readable.classes());
         Ok(self.api.search.text(collection, words, most)?.found)
     }
 

@@ -215,6 +215,7 @@ mod tests {
             with(&format!("classes = '{one}'")),
             with(&format!("classes = ['{one}0']")),
             with("classes = ['stone']"),
+            with(&format!("classes = ['{one}'], rights = ['read', 'write']")),
             format!("{line}, classes = ['{one}']"),
             format!("{line}\nclasses = ['{one}']"),
             format!("{}\nclases = ['{one}']", with("rights = ['read']")),

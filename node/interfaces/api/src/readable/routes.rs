@@ -119,9 +119,8 @@ pub(crate) async fn check(
     api.read_blocking(move |query| {
         let height = query.height();
         let is_transaction = subject == Subject::Transaction;
-        // Refused bytes can claim the id of a voucher.
-        let exists = !is_transaction || query.committed_at(&id, height)?.is_some();
-        if exists && readable.shows(query, &id)? {
+        let shows = if is_transaction { Readable::shows_transaction } else { Readable::shows };
+        if shows(&readable, query, &id)? {
             return Ok(());
         }
         let kind = if is_transaction { "readable transaction" } else { "readable asset" };

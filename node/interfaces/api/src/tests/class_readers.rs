@@ -521,3 +521,31 @@ async fn the_pruned_past_of_a_hidden_member_does_not_fail_its_group() {
         .expect(&[(format!("/v2/transactions/{sale}/group"), "/items/*/id", json!([sale]))])
         .await;
 }
+
+#[tokio::test]
+async fn a_search_for_a_pruned_hidden_id_finds_only_what_mentions_it() {
+    let scratch = cairn_testing::Scratch::absent();
+    let mut registry = Registry::new("pruned-words");
+    registry.publish(&[format!("stone:{}", registry.stone_class.id)]);
+    registry.build_index(&scratch.0).await;
+    registry.world.store.prune(Height(5)).unwrap();
+    let search = |id: TransactionId| format!("/v1/assets?search={id}");
+    let mut table = vec![(search(registry.chip.id), "/*/id", json!([registry.chip.id]))];
+    let by_parent = format!("/v1/metadata?search={}", registry.lot.id);
+    table.push((by_parent, "/*/id", json!([registry.stone.id])));
+    table.extend(registry.hidden.iter().map(|id| (search(*id), "", json!([]))));
+    registry.expect(&table).await;
+    registry.world.api.search.stop();
+}
+
+#[tokio::test]
+async fn answers_to_a_reader_of_classes_are_marked_whether_or_not_they_lack_anything() {
+    let registry = Registry::new("marked");
+    for asset in [registry.stone.id, registry.chip.id] {
+        let target = format!("/api/v2/assets/{asset}/descendants");
+        for (credential, mark) in [(None, "true"), (Some(registry.keys.writer.as_str()), "")] {
+            let reply = registry.ask(credential, "GET", &target).await;
+            assert_eq!(reply.header("cairn-incomplete"), mark, "{}", reply.text);
+        }
+    }
+}

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::{
     extract::State,
-    http::{HeaderName, HeaderValue, StatusCode, Uri},
+    http::{HeaderValue, StatusCode, Uri},
     response::Response,
 };
 use cairn_ledger::{block::Place, register::DOCUMENT};
@@ -15,14 +15,17 @@ use cairn_query::{At, Query, ROWS_BYTES_MAX, ROWS_MAX, StoreError};
 use cairn_search::{Collection, Words};
 
 use super::{parameters::V1Parameters, raw_json::field, respond};
-use crate::{Api, ApiState, error::ApiError, json_text, readable::Readable, with_height};
+use crate::{
+    Api, ApiState,
+    error::ApiError,
+    json_text,
+    readable::{INCOMPLETE, Readable},
+    with_height,
+};
 
 /// How long a search waits until the index has all stored blocks, so that a client finds the asset
 /// that it just committed. BigchainDB updates its index in the commit.
 const INDEX_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Marks a list that ended at a limit, so that other rows may match too.
-const INCOMPLETE: HeaderName = HeaderName::from_static("cairn-incomplete");
 
 /// `GET /api/v1/assets?search&limit`.
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
@@ -56,6 +59,7 @@ async fn search_words(
     let search = Arc::clone(&api.search);
     let readable = Readable::current();
     let searching = api.read(move |query| {
+        let words = readable.search_text(query, &words)?;
         let words = Words::from(&words).among(readable.classes());
         let At { height, found: matches } = search.text(collection, words, rows_max)?;
         let mut documents = read_documents(query, collection, &matches.places)?;

@@ -17,6 +17,9 @@ use crate::{
     },
 };
 
+/// What a reader of classes is told, whether or not anything is hidden.
+pub(super) const ONLY_SOME_CLASSES: &str = "you may read only some classes, so the lists may lack assets, attestations, freezes and handovers";
+
 /// Adds the fields. Anybody can make statements, so each list ends after a page, and says whether that is all.
 pub(super) fn add(
     client: &Client,

@@ -116,6 +116,14 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         asset.set("status", json!(status));
         warnings.insert(0, ("status", status.to_string()));
     }
+    if asset["only_some_classes"] == true {
+        warnings.push(("not shown", relations::ONLY_SOME_CLASSES.to_owned()));
+        // The table takes these fields for a further page.
+        if is_json {
+            asset.set("children_complete", json!(false));
+            asset.set("statements_complete", json!(false));
+        }
+    }
     if is_json {
         caveats.json().into_iter().for_each(|it| asset.set("standing", it));
         return Ok(Printed { table: format!("{asset}\n"), json: None });
@@ -155,6 +163,9 @@ fn read(client: &Client, id: &TransactionId, is_json: bool) -> Result<Json, Fail
         None => client.check_asset(id).and_then(|()| client.get(&path))?,
     };
     let mut asset = answer.json()?;
+    if answer.is_incomplete {
+        asset.set("only_some_classes", json!(true));
+    }
     // `holders` has no conditions, which say how many of several owners must sign.
     let is_joint = |held: &Json| held["public_keys"].elements().len() > 1;
     if is_json && is_cut(&asset) {

@@ -34,6 +34,11 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let mut rows =
         Rows::new(context.output, &["asset", "class", "status", "held by", "used by", "data"]);
     rows.print(relatives.map_err(failure)?.iter().map(row).collect())?;
+    if client.get("/api/v2/status")?.is_incomplete {
+        note!(
+            "warning: you may read only some classes, and the trace stops at any asset of another class"
+        );
+    }
     Ok(Printed::nothing())
 }
 

@@ -66,6 +66,9 @@ impl WrittenKey {
             if !rights.read {
                 return Err("classes: they limit the right `read`, which `rights` lacks".to_owned());
             }
+            if rights.write {
+                return Err("classes: a writer learns of other classes from refusals: remove `write` from `rights`, or remove `classes`".to_owned());
+            }
             rights.read = false;
         }
         let requests = Rate::from_fields("requests", self.requests_per_s, self.requests_burst)?;
