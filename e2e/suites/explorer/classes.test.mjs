@@ -226,3 +226,9 @@ test('a stranger follows the QR code of a receipt on a phone, and signing in sho
   assert.ok((await phone.locator('header nav a').allTextContents()).includes('Blocks'))
   await close(phone)
 })
+
+test('a stranger is not told that addresses are searched', async () => {
+  const { text } = await get(`/explorer/search?q=${buyer}`)
+  assert.match(text, /Only a reader of the whole ledger can look up/)
+  assert.doesNotMatch(text, /names, addresses, keys/)
+})
