@@ -37,18 +37,20 @@ def title(page: Path) -> str:
 
 
 def contents() -> str:
-    """SUMMARY.md, in which the README of a folder below docs/ is followed by the other pages of that folder."""
+    """SUMMARY.md, in which the README of a folder below docs/ is followed by that folder's unlisted pages."""
+    summary = SUMMARY.read_text()
+    listed = {(DOCS / it["path"]).resolve() for it in CHAPTER.finditer(summary)}
 
     def with_pages(chapter: re.Match[str]) -> str:
         page = (DOCS / chapter["path"]).resolve()
         is_index = page.name == "README.md" and DOCS in page.parent.parents
-        others = sorted(set(page.parent.glob("*.md")) - {page}) if is_index else []
+        others = sorted(set(page.parent.glob("*.md")) - listed) if is_index else []
         return chapter[0] + "".join(
             f"\n{chapter['indent']}  - [{title(it)}]({it.relative_to(DOCS)})"
             for it in others
         )
 
-    return CHAPTER.sub(with_pages, SUMMARY.read_text())
+    return CHAPTER.sub(with_pages, summary)
 
 
 def place(file: Path) -> Path:
