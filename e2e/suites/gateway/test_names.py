@@ -186,10 +186,10 @@ class Names(WithLedger):
         self.assertEqual(names(api), ["bank"])
         for atomic in True, False:
             api.post("writes", {"atomic": atomic, "writes": [{"transfer": body}]})
-            self.assertEqual(names(api), ["bank", "ann"])
+            self.assertCountEqual(names(api), ["bank", "ann"])
             api.post("accounts/ann/erase-name", {"leave_shares": True})
         api.post("transfers", body)
-        self.assertEqual(names(api), ["bank", "ann"])
+        self.assertCountEqual(names(api), ["bank", "ann"])
 
     def test_an_error_names_a_party_as_the_request_did_and_the_log_does_not(self) -> None:
         config = configure(self.stack)

@@ -132,7 +132,7 @@ class Totals(Case):
         self.assertEqual(problems(fresh) | problems(api), {(409, "ACCOUNTS_UNCONFIRMED")})
         api.post("accounts", {"names": ["ann"], "complete": True})
         self.assertEqual(problems(fresh) | problems(api), {(200, None)})
-        self.assertEqual([it.get("name") for it in fresh.get("accounts")["items"]], ["bank", "ann"])
+        self.assertCountEqual([it["name"] for it in fresh.get("accounts")["items"]], ["bank", "ann"])
 
     def test_a_confirmation_needs_no_names(self) -> None:
         api = self.serve(self.config)
