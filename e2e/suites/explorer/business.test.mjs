@@ -76,7 +76,7 @@ test('an asset has its class, issuer, parents and statements, and its copy has a
 test('issues, retirements and escrows read as such, and change is no payment', async () => {
   await visit(`assets/${euro}`)
   assert.deepEqual(await texts('.supply'), ['Issued 15 000 Retired 1 200 Circulating 13 800 Holders 4'])
-  assert.deepEqual((await texts('.owners li')).map((it) => it.replace(/ cairn1\w+/g, '')), ['Mine A 7 800', 'Jeweller 5 200', 'In escrow from Jeweller for Laboratory until TIME 500', 'Laboratory 300'])
+  assert.deepEqual((await texts('.owners li')).map((it) => it.replace(/cairn1\w+/g, '')), ['Mine A 7 800', 'Jeweller 5 200', 'In escrow from Jeweller for Laboratory until TIME 500', 'Laboratory 300'])
   assert.deepEqual(await texts('.provenance .effect'), [
     'Jeweller put 500 × EUR money in escrow for Laboratory until TIME.',
     'Laboratory claimed 300 × EUR money from the escrow of Jeweller.',
@@ -131,7 +131,7 @@ test('a name has its key and source, and a later stranger does not replace it', 
 
 test('an account has balances, a statement for a period, and a download', async () => {
   await visit(`keys/${buyer}`)
-  assert.deepEqual(await texts('.holdings:not(.escrows) li'), ['EUR money 5 200', 'EUR money outgoing escrow 500', 'P-101 diamond 1'])
+  assert.deepEqual(await texts('.holdings:not(.escrows) li'), ['EUR money not vouched for 5 200', 'EUR money not vouched for outgoing escrow 500', 'P-101 diamond not vouched for 1'])
   assert.equal(await page.locator('.movements').getByText('Swap', { exact: true }).count(), 1)
   await page.getByRole('link', { name: 'Account statement' }).click()
   await page.locator('[name=asset]').selectOption(euro)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { DATA, PICTURES, addresses, assertFitsAndIsAccessible, cairn, close, create, key, open, ownLedger } from './harness.mjs'
+import { DATA, addresses, assertFitsAndIsAccessible, cairn, close, create, key, open, ownLedger } from './harness.mjs'
 
 const root = await ownLedger('buyers', 92)
 const GENESIS = join(DATA, 'buyers', 'genesis.json')
@@ -24,9 +24,8 @@ const sale = sell(real)
 const visit = (path) => open(`/explorer/${path}`, { root, viewport: SCREEN, bypassCSP: true })
 const textsIn = async (page, selector) => (await page.locator(selector).allInnerTexts()).map((text) => text.replace(/\s+/g, ' ').trim())
 
-async function leave (page, name) {
+async function leave (page) {
   await assertFitsAndIsAccessible(page)
-  if (PICTURES && process.env.LOOK) await page.screenshot({ path: join(PICTURES, `${name}.png`), fullPage: !/verify/.test(page.url()) })
   page.faults = page.faults.filter((fault) => !/status of 4\d\d/.test(fault))
   await close(page)
 }
@@ -46,13 +45,13 @@ test('a proof says that it shows the past, and the explorer adds what holds now'
   const sold = sell(stolen)
   const statement = by('Dealer', `attest asset ${stolen} --data {"grade":"A"}`).transaction_id
   by('Dealer', `authority freeze --asset ${stolen} --reason Stolen`)
-  for (const [name, id] of Object.entries({ stolen, statement, sold })) {
+  for (const id of [stolen, statement, sold]) {
     const page = await visit(`verify/${id}`)
     const { text, isGreen } = await verdictOn(page)
     assert.match(text, CAVEAT)
     assert.match(text, /R-8 ruby issued by .* Frozen .* Stolen/)
     assert.equal(isGreen, false)
-    await leave(page, name)
+    await leave(page)
   }
 
   const file = join(DATA, 'sold.json')
@@ -69,7 +68,7 @@ test('a proof says that it shows the past, and the explorer adds what holds now'
   await served.getByRole('link', { name: 'Show the present status' }).click()
   await served.getByRole('heading', { name: 'Frozen' }).waitFor()
   await close(served)
-  await leave(offline, 'offline')
+  await leave(offline)
 })
 
 test('a copy does not verify with the first screen of the original', async () => {
@@ -78,8 +77,16 @@ test('a copy does not verify with the first screen of the original', async () =>
     const { text, isGreen } = await verdictOn(page)
     assert.match(text, said)
     assert.equal(isGreen, isGood)
-    await leave(page, isGood ? 'real' : 'copy')
+    await leave(page)
   }
+})
+
+test('the statement of a forger about a good asset is not green', async () => {
+  const page = await visit(`verify/${by('Copier', `attest asset ${real} --data {"grade":"A"}`).transaction_id}`)
+  const { text, isGreen } = await verdictOn(page)
+  assert.equal(isGreen, false)
+  assert.match(text, /Anybody can make a statement\. It is about: R-7 ruby/)
+  await leave(page)
 })
 
 test('a buyer finds his address on the asset, the receipt and the verdict', async () => {
@@ -87,7 +94,7 @@ test('a buyer finds his address on the asset, the receipt and the verdict', asyn
     const page = await visit(`${name}/${id}`)
     if (name === 'verify') await verdictOn(page)
     assert.ok((await textsIn(page, part))[0].includes(addresses.get(patron)), name)
-    await leave(page, name)
+    await leave(page)
   }
 })
 
@@ -97,12 +104,12 @@ test('lists mark what nobody vouches for', async () => {
     const rows = (await textsIn(page, '.lines > li')).filter((row) => row.includes('R-7'))
     assert.ok(rows.length > 1, path)
     for (const row of rows) assert.equal(row.includes('not vouched for'), row.includes('rubies'), row)
-    await leave(page, path.slice(0, 5))
+    await leave(page)
   }
   for (const [name, marks] of [['ruby', 0], ['rubies', 1]]) {
     const page = await visit(`classes/${name}`)
     assert.equal(await page.getByText('not vouched for').count(), marks)
-    await leave(page, name)
+    await leave(page)
   }
 })
 
@@ -148,5 +155,5 @@ test('a filter on a sealed field says that it is sealed', async () => {
   create('Dealer', { no: 'V3', price: 200 }, '--class', 'van', '--seal', 'price', '--for', dealer)
   const page = await visit('classes/van?field=asset.price&is=%3E&value=150')
   assert.match((await textsIn(page, '#refusal'))[0], /this field is sealed/)
-  await leave(page, 'sealed')
+  await leave(page)
 })

@@ -107,6 +107,7 @@ fn present(reader: &Reader, id: &TransactionId) -> Result<Markup, ApiError> {
 /// The first screen of a transaction's asset. For a statement, its own status and that of the asset that it is about.
 fn status(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
     let own = reader.present(&StoredTransaction::read(reader.query(), place, None)?.asset())?;
+    let is_statement = own.about.is_some();
     let of_statement = match own.about {
         Some(_) => transaction::warnings(reader, &Event::at(reader, place)?)?,
         None => Markup::default(),
@@ -124,6 +125,7 @@ fn status(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
     Ok(maud::html! {
         (of_statement)
         @if subject.kind == AssetKind::Asset {
+            @if is_statement { p.muted.subject { "Anybody can make a statement. It is about:" } }
             h2 { a href={ "/explorer/assets/" (subject.id) } { bdi { (reader::title(&subject)) } } }
             (asset::head(reader, &subject, &reader.standing(&subject.id)?, total, false)?)
         }
