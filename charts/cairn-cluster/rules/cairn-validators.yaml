@@ -111,7 +111,7 @@ groups:
     expr: |-
       min by (namespace, cairndb_io_cluster) (
         sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (increase(cairn_batches_total{path="direct"}[15m]))
-        / (sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (increase(cairn_batches_total[15m])) > 20)
+        / (sum by (namespace, cairndb_io_cluster, cairndb_io_validator) (increase(cairn_batches_total{path!="alone"}[15m])) > 20)
         and on (namespace, cairndb_io_cluster, cairndb_io_validator) cairn_order_has_leader == 1
       ) > 0.9
     for: 30m
