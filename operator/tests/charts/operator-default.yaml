@@ -689,7 +689,7 @@ spec:
     - name: unknownSettings
       expression: >-
         object.spec.?gateway.?config.orValue({}).filter(k, !(k in
-        ['accounts', 'admin', 'api', 'listen', 'log_names', 'reader_keys', 'successors']))
+        ['accounts', 'admin', 'api', 'index_dir', 'listen', 'log_names', 'reader_keys', 'successors']))
   validations:
     # An object restored from a backup has its old approval, while its generation begins at 1.
     - expression: >-

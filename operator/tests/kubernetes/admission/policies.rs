@@ -173,7 +173,8 @@ fn a_gateway_needs_known_settings_and_callers_that_may_reach_it() {
     let table = reference.split_once("| `secret_file` |").unwrap().1;
     let rows = table.lines().skip(1).map_while(|row| row.strip_prefix("| `"));
     let keys = rows.map(|row| row.split(['`', '.']).next().unwrap());
-    let keys: Vec<_> = keys.filter(|key| !["fingerprint", "grants"].contains(key)).collect();
+    let of_operator = ["fingerprint", "grants", "later_secret_files"];
+    let keys: Vec<_> = keys.filter(|key| !of_operator.contains(key)).collect();
     assert!(keys.contains(&"api"), "{keys:?}");
     for key in keys {
         answer(&format!("{{config: {{{key}: {{}}}}}}")).unwrap();

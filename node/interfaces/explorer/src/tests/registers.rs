@@ -275,7 +275,8 @@ async fn a_record_has_its_present_data_and_a_history_of_changes() {
         register.expect(list, &["M · V1 · K 2 a", "now in revision 2 by OWNER", "!B 1"]).await;
     }
     register.expect("search?q=asset.car.km+%3D+5", &["Nothing was found"]).await;
-    register.expect(&format!("keys/{}", public(OWNER)), &["M · V1 · K 2 a 1", "!B 1"]).await;
+    let holding = "M · V1 · K 2 a not vouched for 1";
+    register.expect(&format!("keys/{}", public(OWNER)), &[holding, "!B 1"]).await;
 
     register.revise((id, &second), 3, json!({}), json!({"retire": 0})).await;
     register
