@@ -526,15 +526,21 @@ async fn the_pruned_past_of_a_hidden_member_does_not_fail_its_group() {
 async fn a_search_for_a_pruned_hidden_id_finds_only_what_mentions_it() {
     let scratch = cairn_testing::Scratch::absent();
     let mut registry = Registry::new("pruned-words");
-    registry.publish(&[format!("stone:{}", registry.stone_class.id)]);
     registry.build_index(&scratch.0).await;
     registry.world.store.prune(Height(5)).unwrap();
-    let search = |id: TransactionId| format!("/v1/assets?search={id}");
-    let mut table = vec![(search(registry.chip.id), "/*/id", json!([registry.chip.id]))];
-    let by_parent = format!("/v1/metadata?search={}", registry.lot.id);
-    table.push((by_parent, "/*/id", json!([registry.stone.id])));
-    table.extend(registry.hidden.iter().map(|id| (search(*id), "", json!([]))));
-    registry.expect(&table).await;
+    let Api { query, search, .. } = &*registry.world.api;
+    let readable = crate::readable::Readable::Classes(Arc::new(["stone".to_owned()].into()));
+    let count = |collection, text: &String| {
+        let words = cairn_search::Words::from(text).among(readable.classes());
+        search.text(collection, words, 10).map(|it| it.found.places.len())
+    };
+    let found = |collection, id: TransactionId| {
+        count(collection, &readable.search_text(query, &id.to_string()).unwrap()).unwrap()
+    };
+    let (assets, metadata) = (cairn_search::Collection::Assets, cairn_search::Collection::Metadata);
+    assert!(count(assets, &registry.lot.id.to_string()).is_err(), "the lot is pruned");
+    assert_eq!((found(assets, registry.chip.id), found(metadata, registry.lot.id)), (1, 1));
+    assert!(registry.hidden.iter().all(|id| found(assets, *id) == 0));
     registry.world.api.search.stop();
 }
 
