@@ -41,6 +41,7 @@ class Delivery(Shipping):
         for shipper in REPEATS:
             time.sleep(0.05)
             self.assertEqual(send(shipper).json["code"], "CLASS_UNKNOWN")
+        time.sleep(0.05)
         issuer = api.open("office")["address"]
         self.declared("late", issuer_addresses=[issuer])
         for shipper in REPEATS:

@@ -72,7 +72,7 @@ class Refunds(unittest.TestCase):
             return api.ask("POST", "reversals", {"transaction_id": sale, "by": "guests:4", "amount": amount}, key).json
 
         earlier = refund("1", "on protocol 6")
-        change = api.ask("POST", "secret-changes", {"fingerprint": "0" * 16})
+        change = api.ask("POST", "secret-changes", {"fingerprint": "0" * 16, "moves": "all_now"})
         self.assertEqual(change.problem[:2], (409, "NOT_POSSIBLE"))
         self.assertIn("cairn federation upgrade", change.json["detail"])
         upgrade(folder)

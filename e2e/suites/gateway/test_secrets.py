@@ -416,7 +416,8 @@ class Secrets(unittest.TestCase):
             self.assertEqual([it.ask("GET", "accounts/x/balances").status for it in callers], statuses)
         ignored = [line for line in replica.log.read_text().splitlines() if "an invalid grant" in line]
         self.assertIn(f"line {len(start.splitlines()) + 2}", ignored[0])
-        self.assertEqual(callers[1].ask("POST", "secret-changes", {"fingerprint": "0"}).status, 403)
+        change = {"fingerprint": "0", "moves": "all_now"}
+        self.assertEqual(callers[1].ask("POST", "secret-changes", change).status, 403)
 
 
 class Shards(unittest.TestCase):
