@@ -81,6 +81,17 @@ test('a copy does not verify with the first screen of the original', async () =>
   }
 })
 
+test('an open verdict does not stay green', async () => {
+  const page = await visit(`verify/${sale}`)
+  await page.clock.install()
+  await page.reload()
+  assert.equal((await verdictOn(page)).isGreen, true)
+  await page.clock.fastForward(61_000)
+  await page.getByRole('link', { name: 'Show the present status' }).waitFor()
+  assert.equal((await verdictOn(page)).isGreen, false)
+  await close(page)
+})
+
 test('the statement of a forger about a good asset is not green', async () => {
   const page = await visit(`verify/${by('Copier', `attest asset ${real} --data {"grade":"A"}`).transaction_id}`)
   const { text, isGreen } = await verdictOn(page)
