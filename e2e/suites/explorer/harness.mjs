@@ -2,13 +2,19 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after } from 'node:test'
 import axe from 'axe-core'
 import { chromium } from 'playwright-core'
 
-export const { CAIRN, CAIRN_URL, CHROMIUM, DATA, PICTURES } = process.env
+export const { CAIRN, CAIRN_URL, CHROMIUM, PICTURES } = process.env
+
+/** Each file of tests has a folder of its own for its keys, from which it sees the common federation. */
+export const DATA = mkdtempSync(join(process.env.DATA, 'tests-'))
+symlinkSync(join(process.env.DATA, 'federation'), join(DATA, 'federation'))
+
 export const PHONE = { width: 390, height: 844 }
 export const SMALL = { width: 320, height: 568 }
 export const DESK = { width: 1440, height: 900 }
