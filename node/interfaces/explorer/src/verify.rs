@@ -142,6 +142,8 @@ fn shown(api: &Api, receipts: &[String], now: &str) -> Response {
     let session =
         format!("{SCRIPT} nonce=\"{nonce}\" src=\"/explorer/files/session.js\"></script>\n");
     if !receipts.is_empty() {
+        // The file's own policy applies beside that of the header, and admits only inline scripts.
+        page = page.replacen("script-src 'unsafe-inline'", "script-src 'self' 'unsafe-inline'", 1);
         page = page.replacen(
             BEFORE,
             &format!("{session}<template id=\"now\">{now}</template>\n{BEFORE}"),
