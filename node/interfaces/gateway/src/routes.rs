@@ -213,8 +213,9 @@ mod tests {
 
     #[test]
     fn every_write_and_no_read_names_a_signer_that_its_grant_must_cover() {
-        // The handler of a change of secret demands a grant for all accounts.
-        for route in all().filter(|it| !it.is_list() && it.path != "/v1/secret-changes") {
+        // A change of secret, and an opening without names, need a grant for all accounts. Their handlers demand it.
+        let by_handler = ["gateway/changeSecret", "gateway/keepNames"];
+        for route in all().filter(|it| !it.is_list() && !by_handler.contains(&it.label)) {
             let mut fields = Vec::new();
             all_fields(route.parameters, &mut fields);
             all_fields(route.fields(), &mut fields);
