@@ -134,7 +134,15 @@ impl Components {
             Kind::FreeForm => json!({"type": "object", "additionalProperties": true}),
             Kind::List(element) => json!({"type": "array", "items": self.schema(*element)}),
             Kind::Writes => json!({"type": "array", "items": self.element()}),
-            Kind::Word(name, words) => self.named(name, json!({"type": "string", "enum": words})),
+            Kind::Word(name, words) => {
+                let mut schema = json!({"type": "string", "enum": words});
+                // In Go all constants share one package, and other enumerations have some of these words.
+                if name.starts_with("Allowance") {
+                    let constant = |word: &&str| format!("ALLOWANCE_{}", word.to_uppercase());
+                    schema["x-enum-varnames"] = words.iter().map(constant).collect();
+                }
+                self.named(name, schema)
+            }
             Kind::Object(schema) => {
                 let object = self.object(schema.fields);
                 self.named(schema.name, object)
