@@ -13,7 +13,7 @@ installed. Helm deletes what a chart no longer renders. Without a cluster, only 
   2. Upgrade without the values tikv and gateway. Repeat the gateway's under spec.gateway. For TiKV, set spec.store.type=Embedded and spec.order.type=Direct.
   3. When status.store is Embedded and the ledger is Ready, delete the objects of step 1.
   4. Upgrade with spec.tikv.managed={}, and with the earlier store and order.
-The commands are in https://github.com/cairndb/cairn/blob/main/docs/guides/kubernetes-changes.md#move-from-the-charts-tikv-and-gateway` .) }}
+The commands are in https://github.com/cairndb/cairn/blob/main/docs/guides/upgrade.md#move-from-the-charts-tikv-and-gateway` .) }}
 {{- end }}
 {{- end }}
 

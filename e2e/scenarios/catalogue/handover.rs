@@ -18,7 +18,7 @@ use crate::{
 /// The commit of the last release whose chart has `tikv.enabled` and `gateway.enabled`.
 const RELEASED: &str = "708d28ec";
 const LEDGER: &str = "demo";
-const PAGE: &str = "docs/guides/kubernetes-changes.md";
+const PAGE: &str = "docs/guides/upgrade.md";
 const SECTION: &str = "Move from the chart's TiKV and gateway";
 
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {

@@ -17,7 +17,7 @@ const WITH_TIKV: &str = "--set=preset=tikv-small,tikv.enabled=true";
 const SAME_SECRET: &str =
     "--set=spec.gateway.secretName=secret,spec.gateway.fingerprint=0123456789abcdef";
 const LEAVE: &str = "--set=spec.store.type=Embedded,spec.order.type=Direct";
-const GUIDE: &str = "docs/guides/kubernetes-changes.md#move-from-the-charts-tikv-and-gateway";
+const GUIDE: &str = "docs/guides/upgrade.md#move-from-the-charts-tikv-and-gateway";
 
 const TIKV_OBJECTS: [&str; 2] = [
     "statefulsets,services,configmaps,networkpolicies,poddisruptionbudgets",
