@@ -1,20 +1,25 @@
-"""Reads the steps of a tutorial, and compares the output of a command with what the page shows.
+"""Reads the steps of a page, and compares the output of a command with what the page shows.
 
 The conventions are those of e2e/scenarios/guide.rs: commands begin with `$ ` in `console` blocks, output
 is compared word by word, and `…` stands for any number of words. The comparison is stricter here. Of all
 numbers only heights and times may differ, and an id or key of the page always stands for the same real one.
+An id may be cut short, as `6b86b2…`. JSON may have any layout, and `"…"` stands for a value that is left out.
 """
 
 import re
 from dataclasses import dataclass, field
+from textwrap import dedent
 
-ID = re.compile(r"([0-9A-Za-z]{32,})")
+ID = re.compile(r"([0-9A-Za-z]{32,}|[0-9A-Za-z]+…)")
 HEIGHT = re.compile(
-    r'(\b[Bb]lock +|\bheight +|"(?:as_of|height)":)\d+|\b\d+(?= blocks)'
+    r'(\b[Bb]lock +|\bheight +|"(?:as_of|height)": ?)\d+|\b\d+(?= blocks)'
 )
 TIME = re.compile(
     r"\d{4}-\d\d-\d\dT[\d:.]+Z|\w{3}, \d+ \w{3} \d{4} [\d:]+ GMT|[+-]\d+\.\ds"
 )
+WORD = re.compile(r'[][{}:,"]|[^][{}:,"]+')
+# A command ends with the first line feed outside of quotes.
+COMMAND = re.compile(r"""((?:[^'"\n]|'[^']*'|"[^"]*")*)\n(.*)""", re.DOTALL)
 
 # The real id or key for each one of the page.
 Ids = dict[str, str]
@@ -39,9 +44,10 @@ class Listing:
 def read_steps(page: str) -> list[Command | Listing]:
     """Returns what the reader does, in order. A block without a file or commands is no step."""
     steps: list[Command | Listing] = []
-    for language, block in re.findall(
-        r"^```(\w*)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL
+    for language, indented in re.findall(
+        r"^ *```(\w*)\n(.*?)^ *```$", page, re.MULTILINE | re.DOTALL
     ):
+        block = dedent(indented)
         name = re.match(r"# (\S+\.\w+)(, continued)?\n", block)
         if language == "python" and not name:
             raise ValueError(f"this block does not name its file:\n{block}")
@@ -51,8 +57,10 @@ def read_steps(page: str) -> list[Command | Listing]:
             for transcript in re.split(
                 r"^\$ ", block.replace("\\\n", ""), flags=re.MULTILINE
             )[1:]:
-                text, *output = transcript.splitlines()
-                steps.append(Command(text, output))
+                command = COMMAND.match(transcript)
+                if not command:
+                    raise ValueError(f"this command has an open quote:\n{transcript}")
+                steps.append(Command(command[1], command[2].splitlines()))
     return steps
 
 
@@ -81,7 +89,8 @@ def _words(lines: list[str]) -> list[str]:
             row[height_column] = "HEIGHT"
         else:
             height_column = None
-        words += row
+        for cell in row:
+            words += WORD.findall(cell.replace('"…"', "…"))
     return words
 
 

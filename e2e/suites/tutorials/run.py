@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Follows the tutorials as written, one after the other in one directory, and compares their output.
+"""Follows the tutorials and the common tasks as written, in one directory, and compares their output.
 
 page.py says how output is compared. A command must succeed, unless the page shows its exit code with
-`echo $?`. Where its output ends with `^C`, it is interrupted. A tutorial must stop all that it starts.
+`echo $?`. Where its output ends with `^C`, it is interrupted. A page must stop all that it starts.
+Each task gets a new ledger, which the tasks' README starts and removes.
 The scenario `tikv` follows the tutorial for Kubernetes.
 """
 
@@ -31,6 +32,10 @@ TUTORIALS = [
     "audit-trail",
     "federation",
 ]
+TASKS = sorted({path.stem for path in ROOT.glob("docs/tasks/*.md")} - {"README"})
+PAGES = {name: f"docs/tutorials/{name}.md" for name in TUTORIALS} | {
+    name: f"docs/tasks/{name}.md" for name in TASKS
+}
 # Commands that only look, which a reader repeats until they show what the page does.
 REPEATABLE = (
     "cairn status",
@@ -49,7 +54,7 @@ class Mismatch(Exception):
 
 
 def main() -> None:
-    """Runs the tutorials that the command line names."""
+    """Runs the pages that the command line names."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument(
         "--cairn", type=Path, required=True, metavar="PATH", help="the program"
@@ -61,11 +66,11 @@ def main() -> None:
         help="take the Python library from here",
     )
     parser.add_argument(
-        "names", nargs="*", default=TUTORIALS, metavar="NAME", help=", ".join(TUTORIALS)
+        "names", nargs="*", default=list(PAGES), metavar="NAME", help=", ".join(PAGES)
     )
     chosen = parser.parse_args()
-    if unknown := set(chosen.names) - set(TUTORIALS):
-        parser.error(f"no such tutorial: {', '.join(sorted(unknown))}")
+    if unknown := set(chosen.names) - set(PAGES):
+        parser.error(f"no such page: {', '.join(sorted(unknown))}")
     library = ROOT / "clients/python"
     if chosen.release:
         wheels = list(chosen.release.resolve().rglob("cairn_client-*.whl"))
@@ -85,13 +90,20 @@ def main() -> None:
         with closing(
             Terminal(folder, environment(folder, chosen.cairn, library))
         ) as terminal:
-            for tutorial in chosen.names:
-                path = f"docs/tutorials/{tutorial}.md"
+            for path in (PAGES[name] for name in chosen.names):
                 try:
-                    count = follow((ROOT / path).read_text(), terminal)
+                    count = follow(read_page(ROOT / path), terminal)
                 except Mismatch as mismatch:
                     raise SystemExit(f"{path}: {mismatch}") from None
                 print(f"{path}: {count} steps work as written", flush=True)
+
+
+def read_page(path: Path) -> str:
+    """The text that a reader follows. A task comes between the two parts of its README."""
+    if path.parent.name != "tasks":
+        return path.read_text()
+    before, after = path.with_name("README.md").read_text().split("## Clean up\n")
+    return before + path.read_text() + after
 
 
 def environment(folder: Path, cairn: Path, library: Path) -> dict[str, str]:

@@ -17,6 +17,10 @@ class PageTest(unittest.TestCase):
         ]
         self.assertEqual(read_steps(page), steps)
 
+    def test_a_command_goes_on_inside_quotes_and_in_a_list(self) -> None:
+        page = "1. a\n\n   ```console\n   $ a '{\n    }' \"it's\"\n   b\n   ```\n"
+        self.assertEqual(read_steps(page), [Command("a '{\n }' \"it's\"", ["b"])])
+
     def test_only_ids_heights_and_times_may_differ(self) -> None:
         for shown, output, fits in [
             (
@@ -34,6 +38,14 @@ class PageTest(unittest.TestCase):
             (f"{A} {A}", f"{X} {Y}", False),
             (f"{A} {B}", f"{X} {X}", False),
             (A, "null", False),
+            ('{"a": [1,\n 2], "height": 6}', '{"a":[1,2],"height":9}', True),
+            ('{"a": "1"}', '{"a":1}', False),
+            ('{"a": 1}', '{"a":1,"b":2}', False),
+            ('{"a": "…", "b": 2}', '{"a":[{"c":1}],"b":2}', True),
+            ('{"a": "…", "b": 2}', '{"a":[{"c":1}],"b":3}', False),
+            ('["6b…", "4a…", "6b…"]', f'["{X}","{Y}","{X}"]', True),
+            ('["6b…", "6b…"]', f'["{X}","{Y}"]', False),
+            ('["6b…"]', '["shop"]', False),
         ]:
             with self.subTest(shown=shown, output=output):
                 self.assertEqual(
