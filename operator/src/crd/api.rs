@@ -15,29 +15,31 @@ pub struct ApiSpec {
     /// Whom validators and observers serve. The schema has the description of its type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access: Option<ApiAccess>,
-    /// The ids of the classes whose assets callers without a credential may read, with their holders, amounts and
-    /// metadata. Callers also need networkPolicy.apiFrom. A change restarts the nodes, one at a time. None by default.
+    /// The ids of the classes whose assets are public. Callers without a credential may read those assets, with their
+    /// holders, amounts and metadata, if networkPolicy.apiFrom lets them connect. A change restarts the validators and
+    /// observers, one at a time. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 128)))]
     #[x_kube(merge_strategy = ListMerge::Set, validation = rules::class_ids())]
     pub public_classes: Vec<String>,
-    /// Host names that the API answers, besides those of its Services, pods, routes and certificate; "*" for all.
-    /// None by default.
+    /// Further host names that callers may use for the API. The names of its Services, pods, routes and certificate are
+    /// always allowed. "*" allows all names. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 48), inner(length(max = 253)))]
     #[x_kube(merge_strategy = ListMerge::Set, validation = rules::answered_hosts())]
     pub hosts: Vec<String>,
-    /// Lets credentials travel in plain HTTP also where no NetworkPolicy of the operator confines them: for a
-    /// network that something else encrypts. It applies to the gateway, links and sinks too. False by default.
+    /// True lets credentials travel over plain HTTP even outside the operator's NetworkPolicies. Set it only if
+    /// something else encrypts your network. The field also applies to the gateway, links and sinks. False by default.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plaintext: bool,
-    /// The Service of all validators that are ready.
+    /// The Service of the API. It leads to all validators that are ready.
     #[serde(default)]
     pub service: ServiceSpec,
     /// An Ingress to the API. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ingress: Option<IngressSpec>,
-    /// An HTTPRoute of the Gateway API, if that is installed. None by default.
+    /// An HTTPRoute to the API, which needs Kubernetes' Gateway API. This field has nothing to do with Cairn's gateway
+    /// in spec.gateway. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<GatewaySpec>,
     /// The API's certificate. Plain HTTP by default.
@@ -57,9 +59,10 @@ impl ApiSpec {
     }
 }
 
-/// Whom validators and observers serve. Credentials: only callers with an API key or a token; a Job makes the
-/// first keys, in the Secret NAME-api-credentials. Open: all that networkPolicy.apiFrom admits. A ledger of an
-/// earlier operator keeps its policies, configuration and image until this is set. Credentials by default.
+/// Which callers the validators and observers serve. With Credentials, a caller needs an API key or a token, and a Job
+/// makes the first keys in the Secret NAME-api-credentials. With Open, every caller that networkPolicy.apiFrom admits
+/// is served. If the condition AccessDecided is False, you must set this field; see
+/// docs/guides/upgrade.md#say-who-may-connect. Credentials by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ApiAccess {
     /// Callers with an API key or a token.
@@ -72,18 +75,18 @@ pub enum ApiAccess {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ServiceSpec {
-    /// ClusterIP, NodePort or LoadBalancer. ClusterIP by default.
+    /// The type of the Service. ClusterIP by default.
     #[serde(rename = "type", default)]
     pub kind: ServiceKind,
-    /// Annotations, such as those for the cloud's load balancer. None by default.
+    /// Annotations of the Service, such as those for a cloud's load balancer. None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::annotations")]
     pub annotations: BTreeMap<String, String>,
-    /// Cluster or Local, for NodePort and LoadBalancer. With Local a validator sees the addresses of
-    /// clients. Kubernetes' default by default.
+    /// How the Service forwards connections from outside. The schema has the description of its type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external_traffic_policy: Option<ExternalTrafficPolicy>,
-    /// The implementation of the load balancer. The platform's default by default.
+    /// The loadBalancerClass of the Service, which chooses the implementation of the load balancer. The platform's own
+    /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub load_balancer_class: Option<String>,
@@ -92,13 +95,13 @@ pub struct ServiceSpec {
     #[schemars(length(max = 64), inner(length(max = 64)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub load_balancer_source_ranges: Vec<String>,
-    /// SingleStack, PreferDualStack or RequireDualStack. That of api.service applies to all
-    /// Services of the cluster without their own. Kubernetes' default by default.
+    /// The IP families of the Service. The schema has the description of its type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ip_family_policy: Option<IpFamilyPolicy>,
 }
 
-/// Which nodes forward connections from outside.
+/// How a Service of the type NodePort or LoadBalancer forwards connections from outside. With Local, only Kubernetes
+/// nodes that run one of its pods forward them, and the pod sees the addresses of the clients. Cluster by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ExternalTrafficPolicy {
     /// Every node, to validators on any node.
@@ -107,7 +110,8 @@ pub enum ExternalTrafficPolicy {
     Local,
 }
 
-/// The IP families of a Service.
+/// Whether the Service has IPv4 and IPv6 addresses, or only one kind. The value in api.service also applies to the
+/// ledger's other Services, unless they have their own value. That of Kubernetes by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum IpFamilyPolicy {
     /// One.
@@ -134,16 +138,16 @@ pub enum ServiceKind {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct IngressSpec {
-    /// Host name, such as ledger.example.
+    /// The host name of the Ingress, such as ledger.example.
     #[schemars(length(min = 1, max = 253))]
     #[x_kube(validation = rules::host())]
     pub host: String,
-    /// IngressClass. The default class of the Kubernetes cluster by default.
+    /// The name of the IngressClass. The default class of the Kubernetes cluster by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub class_name: Option<String>,
-    /// Annotations. None by default.
+    /// Annotations of the Ingress. None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::annotations")]
     pub annotations: BTreeMap<String, String>,
@@ -158,16 +162,16 @@ pub struct IngressSpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GatewaySpec {
-    /// The name of the Gateway.
+    /// The name of the Gateway to which the HTTPRoute attaches.
     #[schemars(length(min = 1, max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub name: String,
-    /// Its namespace. This object's by default.
+    /// The namespace of the Gateway. The namespace of this object by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::object_name())]
     pub namespace: Option<String>,
-    /// Host names. Those of the Gateway by default.
+    /// The host names of the HTTPRoute. Those of the Gateway by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(max = 253)))]
     #[x_kube(merge_strategy = ListMerge::Set, validation = rules::hosts())]
@@ -179,7 +183,8 @@ pub struct GatewaySpec {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rules::secret_or_issuer())]
 pub struct ApiTlsSpec {
-    /// A Secret of type kubernetes.io/tls. Changes are loaded without a restart.
+    /// A Secret of type kubernetes.io/tls with the certificate. The nodes load a changed certificate without a restart.
+    /// Set either this field or issuerRef.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
@@ -187,14 +192,14 @@ pub struct ApiTlsSpec {
     /// An issuer of cert-manager, which creates the Secret and renews the certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
-    /// The names in the certificate. By default those of the Service, of the Ingress and of
-    /// the Gateway. ACME issuers, such as Let's Encrypt, sign only names that the internet can reach.
+    /// The host names in the certificate. By default these are the names of the Service, of the Ingress and of the
+    /// HTTPRoute. ACME issuers, such as Let's Encrypt, sign only names that the internet can reach.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 253)))]
     #[x_kube(merge_strategy = ListMerge::Set, validation = rules::hosts())]
     pub dns_names: Vec<String>,
-    /// The certificate authorities that clients and a Gateway verify the certificate with, in PEM.
-    /// The public ones by default.
+    /// The certificate authorities, in PEM, with which clients and a Gateway verify the API's certificate. The public
+    /// authorities by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32_768))]
     #[x_kube(validation = rules::only_certificates())]
@@ -208,7 +213,7 @@ pub struct IssuerRef {
     #[schemars(length(min = 1, max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub name: String,
-    /// Issuer or ClusterIssuer. Issuer by default.
+    /// The kind of the issuer. Issuer by default.
     #[serde(default)]
     pub kind: IssuerKind,
 }

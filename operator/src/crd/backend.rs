@@ -13,8 +13,8 @@ use crate::names::ClusterName;
 /// What orders the transactions.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct OrderSpec {
-    /// Raft (a log that the validators replicate), TiKV (a log in TiKV) or Direct (no log). Raft by
-    /// default. Direct, and a change of the type, need a chain of protocol 3.
+    /// With Raft, a log that the validators replicate orders the transactions. With TiKV, that log is in TiKV. With
+    /// Direct, there is no log. Raft by default.
     #[serde(rename = "type", default)]
     pub kind: OrderKind,
 }
@@ -49,7 +49,8 @@ impl OrderKind {
 /// Where blocks and state are stored.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct StoreSpec {
-    /// Embedded (on each validator's volume) or TiKV. Embedded by default.
+    /// With Embedded, each validator stores the ledger on its volume. With TiKV, it stores the ledger in the cluster
+    /// that spec.tikv describes. Embedded by default.
     #[serde(rename = "type", default)]
     pub kind: StoreKind,
 }
@@ -101,24 +102,25 @@ impl From<StoreKind> for StoreState {
 #[x_kube(validation = rules::tls_or_plaintext(), validation = rules::keyspace_stays())]
 #[x_kube(validation = rules::managed_or_existing(), validation = rules::managed_stays())]
 pub struct TikvSpec {
-    /// The operator runs a TiKV for this ledger; {} has the defaults. See docs/guides/tikv.md. None by default.
+    /// Lets the operator run a TiKV cluster for this ledger. The value {} gives a cluster with the default settings.
+    /// See docs/guides/tikv.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub managed: Option<ManagedTikvSpec>,
-    /// Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the
-    /// others. None by default.
+    /// For a TiKV that you run yourself, 1 to 16 addresses of its placement drivers (PDs) as host:port, such as
+    /// pd-0.pd:2379. One address is enough to find the other PDs. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 16), inner(length(max = 261)))]
     #[x_kube(merge_strategy = ListMerge::Set, validation = rules::hosts_and_ports())]
     pub pd_endpoints: Vec<String>,
-    /// Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed.
-    /// With managed, the name of this object by default.
+    /// The prefix of all keys that this ledger writes to TiKV: 1 to 63 lower-case letters, digits and hyphens. Each
+    /// ledger needs its own prefix, and the prefix cannot be changed. With managed, the name of this object by default.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::key_prefix())]
     #[x_kube(validation = rules::immutable("keyPrefix", "the ledger's data has this prefix"))]
     pub key_prefix: String,
-    /// An existing keyspace, which a TiKV with storage.api-version = 2 needs: 1 to 64 letters, digits, - and _.
-    /// None by default. Cannot be added, changed or removed.
+    /// The name of an existing keyspace in TiKV: 1 to 64 letters, digits, hyphens and underscores. A TiKV with
+    /// storage.api-version = 2 needs a keyspace. This field cannot be added, changed or removed later. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     #[x_kube(validation = rules::keyspace())]
@@ -126,12 +128,13 @@ pub struct TikvSpec {
     /// TLS for connections to PD and TiKV.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<TikvTlsSpec>,
-    /// True connects to TiKV without TLS: anyone on the network between them can read and change
-    /// the data. False by default.
+    /// True connects to TiKV without TLS. Anyone on the network between the validators and TiKV can then read and
+    /// change the data. False by default.
     #[serde(default)]
     pub plaintext: bool,
-    /// How much of the indexes a validator's volume keeps, such as 5Gi; the rest is read from TiKV. By default a
-    /// quarter of the volume, or all if the store began without indexes in TiKV.
+    /// The size of the cache of indexes on each validator's volume, such as 5Gi. The validator reads the other indexes
+    /// from TiKV. By default the cache is a quarter of the volume. But a store that began without indexes in TiKV keeps
+    /// all indexes on the volume until you set this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::quantity")]
     #[x_kube(validation = rules::cache_size())]

@@ -33,36 +33,38 @@ use super::{BlockchainCluster, ComponentState, Retention, rules, schemas};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct LedgerBackupSpec {
-    /// The name of a BlockchainCluster in this namespace.
+    /// The name of the BlockchainCluster to back up, which must be in this namespace.
     #[schemars(length(min = 1, max = 30))]
     #[x_kube(validation = rules::object_name())]
     pub cluster: String,
-    /// Where the backup is. All backups at one place share their files.
+    /// Where the backup is written. All backups at one place share their files.
     pub to: BackupPlace,
-    /// True reads the whole backup afterwards, and executes every transaction again; in a schedule, as often as
-    /// fullVerificationEvery says. False checks only hashes and certificates of the new blocks. True by default.
+    /// With true, the Job reads the whole backup after writing it, and executes every transaction again. A schedule
+    /// does that only as often as its fullVerificationEvery says. With false, the Job checks only the hashes and
+    /// certificates of the new blocks. True by default.
     #[serde(default = "yes")]
     pub verify: bool,
-    /// What happens when this object is deleted. Delete removes the blocks that no other LedgerBackup or
-    /// LedgerBackupSchedule of this namespace needs; use it only for a place that nothing else writes to.
-    /// Retain by default.
+    /// What happens to the backup's files when this object is deleted. Retain keeps them. Delete removes the blocks
+    /// that no other LedgerBackup or LedgerBackupSchedule of this namespace needs, so use Delete only for a place to
+    /// which nothing else writes. Retain by default.
     #[serde(default)]
     pub deletion_policy: Retention,
-    /// Megabytes a second that are read from the validator at most. No limit by default.
+    /// The highest rate at which the backup reads from the validator, in megabytes a second. No limit by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000_000))]
     pub rate_limit: Option<u32>,
-    /// The ServiceAccount of its pod, for the workload identity of a cloud. That of the namespace by default.
+    /// The ServiceAccount of the backup's pod, for the workload identity of a cloud. The namespace's default account by
+    /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub service_account_name: Option<String>,
-    /// CPU and memory of its pod. None requested by default.
+    /// CPU and memory of the backup's pod. None requested by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,
-    /// A PodTemplateSpec that is merged over that of its pod: labels, annotations, nodeSelector, tolerations
-    /// and so on.
+    /// A PodTemplateSpec that is merged over the template of the backup's pod, for labels, annotations, nodeSelector,
+    /// tolerations and so on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::pod_overrides")]
     pub pod_overrides: Option<serde_json::Value>,
@@ -116,13 +118,13 @@ pub struct BackupPlace {
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub credentials_secret: Option<String>,
-    /// A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+    /// The name of a PersistentVolumeClaim that has the backup in its root directory. Set either this field or url.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub claim_name: Option<String>,
-    /// The certificate authority of the server or the proxy, which is trusted beside the public ones. None
-    /// by default.
+    /// A ConfigMap with the certificate authority of the bucket's server or of the proxy. That authority is trusted in
+    /// addition to the public authorities. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_config_map: Option<CaConfigMap>,
 }
@@ -134,7 +136,7 @@ pub struct CaConfigMap {
     #[schemars(length(min = 1, max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub name: String,
-    /// The key with the certificates. ca.crt by default.
+    /// The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
     #[serde(default = "ca_key")]
     #[schemars(length(min = 1, max = 253))]
     #[x_kube(validation = rules::data_key())]
@@ -154,32 +156,33 @@ impl BackupPlace {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LedgerBackupStatus {
-    /// Pending, Running, Completed or Failed.
+    /// How far the backup is.
     #[serde(default)]
     pub phase: BackupPhase,
-    /// The chain id.
+    /// The id of the chain that is backed up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain_id: Option<String>,
-    /// The last block of the backup. Hashes and certificates are checked up to it.
+    /// The height of the backup's last block. Hashes and certificates are checked up to that block.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub height: Option<u64>,
     /// The id of the last block of the backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub block_id: Option<String>,
-    /// The last block up to which every transaction was executed again: a restore is proven up to it.
+    /// The height up to which every transaction was executed again, which proves that the backup can be restored up to
+    /// that block.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verified_height: Option<u64>,
-    /// The last block up to which a verification, full or incremental, has read the files. Validators may prune
-    /// up to it.
+    /// The height up to which a full or an incremental verification has read the files. Validators may prune blocks up
+    /// to this height.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked_height: Option<u64>,
-    /// Size of the compressed blocks up to height, such as 12Mi.
+    /// The size of all compressed blocks up to the field height, such as 12Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<String>,
     /// The image that made the backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// When it completed or failed.
+    /// When the backup completed or failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
     /// The condition Complete.
@@ -222,30 +225,32 @@ pub enum BackupPhase {
 )]
 #[serde(rename_all = "camelCase")]
 pub struct LedgerBackupScheduleSpec {
-    /// When, as for a CronJob: minute, hour, day of the month, month and day of the week, such as
-    /// "17 * * * *"; or @hourly, @daily, @weekly.
+    /// When backups are made, in the format of a CronJob: minute, hour, day of the month, month and day of the week,
+    /// such as "17 * * * *". You can also write @hourly, @daily or @weekly.
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(validation = cron())]
     pub schedule: String,
-    /// The time zone of schedule, such as Europe/Berlin. UTC by default.
+    /// The time zone of the field schedule, such as Europe/Berlin. UTC by default.
     #[serde(default = "utc")]
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: String,
-    /// True makes no further backups. False by default.
+    /// While this field is true, the schedule makes no further backups. False by default.
     #[serde(default)]
     pub suspend: bool,
-    /// The spec of each LedgerBackup.
+    /// The spec of each LedgerBackup that the schedule makes.
     pub backup: LedgerBackupSpec,
-    /// How often a backup with verify executes every transaction again, in m, h or d. The others read the new
-    /// files and a share of the old ones. 7d by default.
+    /// If backup.verify is true, how often a backup executes every transaction again, in m, h or d. The backups in
+    /// between read only the new files and a share of the old files. 7d by default.
     #[serde(default = "a_week")]
     #[schemars(length(max = 8))]
     #[x_kube(validation = period())]
     pub full_verification_every: String,
-    /// Which LedgerBackups are kept. The newest completed one always is.
+    /// Which of the schedule's LedgerBackup objects are kept. The newest completed backup is always kept. Deleting old
+    /// objects frees no space, because a newer backup has all blocks of an older backup.
     #[serde(default)]
     pub keep: KeepSpec,
-    /// The time without a completed backup after which the schedule is Stale, in m, h or d. 26h by default.
+    /// If no backup completes for this long, the condition Ready gets the reason Stale. Give the time in m, h or d. 26h
+    /// by default.
     #[serde(default = "a_day_and_more")]
     #[schemars(length(max = 8))]
     #[x_kube(validation = period())]
@@ -286,7 +291,7 @@ pub struct LedgerBackupScheduleStatus {
     /// The last block of the newest LedgerBackup that completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub height: Option<u64>,
-    /// The last block to which a restore is proven.
+    /// The height up to which a full verification has proven that the backup can be restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verified_height: Option<u64>,
     /// The condition Ready.
@@ -298,7 +303,8 @@ pub struct LedgerBackupScheduleStatus {
 /// The state of the schedule that a ledger has in its spec.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct OwnScheduleStatus {
-    /// Whether the LedgerBackupSchedule is as the spec describes. Its own status has the results of its backups.
+    /// Whether the LedgerBackupSchedule matches spec.backupSchedule. The results of the backups are in the status of
+    /// the LedgerBackupSchedule.
     #[serde(default)]
     pub state: ComponentState,
 }
@@ -309,7 +315,7 @@ pub struct OwnScheduleStatus {
 pub struct LastBackup {
     /// The name of the LedgerBackup.
     pub name: String,
-    /// When it completed.
+    /// When the backup completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
 }
@@ -319,17 +325,18 @@ pub struct LastBackup {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = one_target())]
 pub struct RestoreSpec {
-    /// Where the backup is. Only the first validator mounts a claim, and the others copy from it.
+    /// Where the backup is. If it is on a claim, only the first validator mounts that claim, and the other validators
+    /// copy the blocks from the first.
     pub from: BackupPlace,
-    /// The last block to restore. All by default.
+    /// The height of the last block to restore. All blocks by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub to_height: Option<u64>,
-    /// Restores the blocks up to this time, such as 2026-12-20T18:00:00Z. All by default.
+    /// Restores only the blocks up to this time, such as 2026-12-20T18:00:00Z. All blocks by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to_time: Option<Time>,
-    /// The ServiceAccount of the validators' pods until the chain is restored, for the workload identity of
-    /// a cloud. Their own by default.
+    /// The ServiceAccount that the validators' pods use until the chain is restored, for the workload identity of a
+    /// cloud. The validators' own accounts by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]

@@ -12,16 +12,16 @@ pub const COMPONENT_FIELDS: [&str; 4] = ["secrets", "tikv", "gateway", "schedule
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ComponentState {
-    /// Whether it works, and nothing is left to change.
+    /// Whether the component works, and the operator has nothing left to change.
     #[serde(default)]
     pub ready: bool,
-    /// The cause, as the reason of a condition.
+    /// Why the component is ready or not, as one word like the reason of a condition.
     #[serde(default)]
     pub reason: String,
-    /// The cause in one sentence.
+    /// Why the component is ready or not, in one sentence.
     #[serde(default)]
     pub message: String,
-    /// The generation of the spec that this describes.
+    /// The generation of the spec that this state describes.
     #[serde(default)]
     pub observed_generation: i64,
 }

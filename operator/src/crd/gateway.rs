@@ -18,92 +18,100 @@ use super::{ComponentState, GatewaySpec, IngressSpec, SecretKeyRef, ServiceSpec,
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = own_secret_has_its_fingerprint(), validation = own_keys_have_grants())]
 pub struct LedgerGatewaySpec {
-    /// Number of pods: 0 to 64. 2 by default.
+    /// The number of the gateway's pods: 0 to 64. 2 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 64))]
     pub replicas: Option<u8>,
-    /// Your Secret with the file gateway.secret, from which the keys of all accounts follow. Its files are in
-    /// /etc/cairn-gateway-secret. By default a Job makes the Secret NAME-gateway-secret.
+    /// The name of a Secret of yours with the file gateway.secret, from which the gateway derives the keys of all
+    /// accounts. The Secret is mounted at /etc/cairn-gateway-secret. By default a Job makes the Secret
+    /// NAME-gateway-secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub secret_name: Option<String>,
-    /// The fingerprint of the secret, as "cairn gateway init" prints it. A pod with another secret does not
-    /// start. status.secrets.gatewayFingerprint by default.
+    /// The fingerprint of the gateway's secret, as "cairn gateway init" prints it. A pod that finds another secret does
+    /// not start. status.secrets.gatewayFingerprint by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     #[x_kube(validation = fingerprint())]
     pub fingerprint: Option<String>,
-    /// Your Secrets with a further gateway.secret each, the oldest first, to which the accounts can move; see
-    /// docs/guides/gateway.md. Once it has served, the list can only grow, unless abandonFingerprint is set.
-    /// None by default.
+    /// The names of further Secrets of yours, the oldest first. Each holds a later gateway.secret, to which the
+    /// accounts can move; see docs/tasks/secret.md. Once the gateway has served, you can only append to this list,
+    /// unless you set abandonFingerprint. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(min = 1, max = 253)))]
     pub later_secret_names: Vec<String>,
-    /// Set it to status.gateway.fingerprint to serve with another secret. Every account then has another key,
-    /// and none of its shares. None by default.
+    /// To give up the gateway's secret and serve with another secret, set this field to the value of
+    /// status.gateway.fingerprint. Every account then gets another key, and cannot spend the shares that it held. None
+    /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     #[x_kube(validation = fingerprint())]
     pub abandon_fingerprint: Option<String>,
-    /// Your Secret with the file api-keys.toml, which lists the callers' API keys. Changes need no restart. By
-    /// default a Job makes the Secret NAME-gateway-keys, with the key admin in its entry api-key.
+    /// The name of a Secret of yours with the file api-keys.toml, which lists the API keys of the gateway's callers.
+    /// Changes to the file need no restart. By default a Job makes the Secret NAME-gateway-keys, whose entry api-key
+    /// holds an API key named admin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub keys_secret_name: Option<String>,
-    /// What each caller may do. By default the key admin may do everything.
+    /// What each caller may do. By default the API key named admin may do everything.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     pub grants: Vec<GatewayGrant>,
-    /// A Secret of type kubernetes.io/tls. Plain HTTP by default.
+    /// A Secret of type kubernetes.io/tls with the gateway's certificate. Plain HTTP by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub tls_secret_name: Option<String>,
-    /// Its Service. NodePort and LoadBalancer need tlsSecretName. ClusterIP by default.
+    /// The gateway's Service. The types NodePort and LoadBalancer need gateway.tlsSecretName, unless api.plaintext is
+    /// true. ClusterIP by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<ServiceSpec>,
-    /// An Ingress to it, which needs a tlsSecretName of its own. None by default.
+    /// An Ingress to the gateway. It needs gateway.ingress.tlsSecretName, unless api.plaintext is true. None by
+    /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ingress: Option<IngressSpec>,
-    /// An HTTPRoute to it, at a Gateway of Kubernetes' Gateway API whose listener has TLS. None by default.
+    /// An HTTPRoute to the gateway, which needs Kubernetes' Gateway API. Attach the route to a Gateway whose listener
+    /// has TLS. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub route: Option<GatewaySpec>,
-    /// Further fields of `gateway.toml`, such as api.oidc; see docs/reference/gateway.md. None by default.
+    /// Further settings for `gateway.toml`, such as api.oidc. See docs/reference/gateway.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "config")]
     pub config: Option<serde_json::Value>,
-    /// Host names that it answers, besides those of its Service, routes and certificate; "*" for all. None by
-    /// default.
+    /// Further host names that callers may use for the gateway. The names of its Service, routes and certificate are
+    /// always allowed. "*" allows all names. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 48), inner(length(max = 253)))]
     #[x_kube(merge_strategy = ListMerge::Set, validation = rules::answered_hosts())]
     pub hosts: Vec<String>,
-    /// Who may connect, as NetworkPolicyPeers. The pods of this namespace by default.
+    /// Who may connect to the gateway, as NetworkPolicyPeers. The pods of this namespace by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub api_from: Vec<NetworkPolicyPeer>,
     /// How the gateway reaches the validators.
     #[serde(default)]
     pub ledger: GatewayLedger,
-    /// Its image, such as registry.example/cairn:1.2. That of the validators by default.
+    /// The gateway's image, such as registry.example/cairn:1.2. The validators' image by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub image: Option<String>,
-    /// CPU and memory of each pod. By default requests of 50m and 128Mi, and a limit of 512Mi.
+    /// CPU and memory of each of the gateway's pods. By default a pod requests 50m of CPU and 128Mi of memory, and may
+    /// use 512Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,
-    /// Labels that its nodes must have. spec.nodeSelector by default.
+    /// Labels that the Kubernetes nodes of the gateway's pods must have. spec.nodeSelector by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::node_labels")]
     pub node_selector: BTreeMap<String, String>,
-    /// Taints that its pods tolerate. spec.tolerations by default.
+    /// Taints that the gateway's pods tolerate. spec.tolerations by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub tolerations: Vec<Toleration>,
-    /// A PodTemplateSpec that is merged over the operator's, whose container is named gateway. None by default.
+    /// A PodTemplateSpec that is merged over the operator's template for the gateway's pods. Their container is named
+    /// gateway. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::pod_overrides")]
     pub pod_overrides: Option<serde_json::Value>,
@@ -113,22 +121,22 @@ pub struct LedgerGatewaySpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[x_kube(validation = one_credential())]
 pub struct GatewayGrant {
-    /// The name of an API key, not the key. None by default.
+    /// The name of the API key to which this grant applies. Do not write the key itself here. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub key: Option<String>,
-    /// The subject of tokens, with config.api.oidc. None by default.
+    /// The subject of the tokens to which this grant applies. Tokens need gateway.config.api.oidc. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 255))]
     pub subject: Option<String>,
-    /// The accounts that it may use: names, prefixes such as "customers:", or "*".
+    /// The accounts that the caller may use: names, prefixes such as "customers:", or "*" for all.
     #[schemars(length(max = 256))]
     pub accounts: Vec<String>,
-    /// Further accounts that it may pay. None by default.
+    /// Further accounts that the caller may pay. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     pub recipients: Vec<String>,
-    /// Actions such as read and transfer, or "*"; see docs/reference/gateway.md.
+    /// What the caller may do: actions such as read and transfer, or "*" for all. See docs/reference/gateway.md.
     pub actions: Vec<String>,
 }
 
@@ -140,11 +148,13 @@ pub struct GatewayLedger {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = urls())]
     pub url: Option<String>,
-    /// A Secret with the gateway's API key at the validators; for several URLs, with entries URL=KEY. By default
-    /// the URLs of this ledger get gateway-key of the Secret NAME-api-credentials.
+    /// A Secret with the API key that the gateway sends to the validators. For several URLs, the value can have entries
+    /// of the form URL=KEY. By default the gateway uses the entry gateway-key of the Secret NAME-api-credentials for
+    /// the URLs of this ledger.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api_key_secret: Option<SecretKeyRef>,
-    /// A Secret with the authorities of the validators' certificate. spec.api.tls.caBundle by default.
+    /// A Secret with the certificate authorities with which the gateway verifies the validators' certificate.
+    /// spec.api.tls.caBundle by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<SecretKeyRef>,
 }
@@ -153,16 +163,16 @@ pub struct GatewayLedger {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GatewayStatus {
-    /// Whether it serves as the spec describes.
+    /// Whether the gateway serves as the spec describes.
     #[serde(default)]
     pub state: ComponentState,
-    /// Where applications in this Kubernetes cluster reach it.
+    /// The URL at which applications in this Kubernetes cluster reach the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
     /// Number of pods that serve.
     #[serde(default)]
     pub ready_replicas: u32,
-    /// The fingerprint of the secret that it has served with. It stays when spec.gateway is removed.
+    /// The fingerprint of the secret with which the gateway has served. This field stays when spec.gateway is removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
 }

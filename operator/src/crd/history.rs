@@ -11,32 +11,33 @@ use crate::names::{ANNOTATION_APPROVE, ANNOTATION_UPDATE_WITHOUT};
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberHistory {
-    /// Its name.
+    /// The validator's name.
     pub name: String,
-    /// The height at which its vote or its member key was last seen to change.
+    /// The height at which the operator last saw the validator gain or lose its vote, or change its member key.
     #[serde(default)]
     pub height: u64,
-    /// Whether it was voted out.
+    /// Whether the validator was voted out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub removed: bool,
-    /// When it was voted out, or its member key was replaced: the time for spec.readmit.
+    /// When the validator was voted out, or its member key was replaced. This is the time that spec.readmit needs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_at: Option<Time>,
-    /// Its last member key.
+    /// The validator's latest member key.
     pub member_key: String,
-    /// Its earlier member keys.
+    /// The validator's earlier member keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Atomic)]
     pub replaced_keys: Vec<String>,
-    /// Where a local validator has had its last member key: SECRET/KEY, or volume.
+    /// For a validator of this object, the places where its latest member key has been. Each place is SECRET/KEY, or
+    /// the word volume.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Atomic)]
     pub key_places: Vec<String>,
-    /// Where it has had earlier member keys.
+    /// The places where the validator's earlier member keys have been.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Atomic)]
     pub replaced_places: Vec<String>,
-    /// The consensus keys with which it has had a vote.
+    /// The consensus keys with which the validator has had a vote.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Atomic)]
     pub consensus_keys: Vec<String>,
@@ -50,12 +51,13 @@ pub(crate) fn key_place(secret: Option<&SecretKeyRef>) -> String {
 /// What a person has approved by annotations, for one generation of the spec.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Approval {
-    /// The generation.
+    /// The generation of the spec that was approved.
     pub generation: i64,
-    /// Whether cairndb.io/approve-update has approved its update.
+    /// Whether the annotation cairndb.io/approve-update has approved the update to this generation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub update: bool,
-    /// The validators that cairndb.io/update-without has named.
+    /// The absent validators that the annotation cairndb.io/update-without has named. The update does not wait for
+    /// them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Atomic)]
     pub without: Vec<String>,

@@ -10,19 +10,19 @@ use super::rules;
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = keys_have_a_secret())]
 pub struct LinksSpec {
-    /// The links that the validators vote for, each with a unique name: at most 64. A change restarts no
-    /// validator. Removing an entry closes no link. None by default.
+    /// The links that the validators vote for: at most 64, each with a unique name. A change restarts no validator.
+    /// Removing an entry does not close the link. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     #[schemars(length(max = 64))]
     pub ledgers: Vec<LinkSpec>,
-    /// A Secret with API keys of the other ledgers, each with the right to read. Another name restarts the
-    /// validators, one at a time. None by default.
+    /// The name of a Secret with API keys for the other ledgers. Each key needs the right to read. If you name another
+    /// Secret, the validators restart, one at a time. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub keys_secret_name: Option<String>,
-    /// The certificate authorities of the other ledgers' APIs, in PEM. The public ones by default.
+    /// The certificate authorities of the other ledgers' APIs, in PEM. The public authorities by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32_768))]
     #[x_kube(validation = rules::only_certificates())]
@@ -33,7 +33,7 @@ pub struct LinksSpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LinkSpec {
-    /// Its name on this ledger: a DNS label of at most 63 characters.
+    /// The link's name on this ledger: a DNS label of at most 63 characters.
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::label("partners"))]
     pub name: String,
@@ -45,20 +45,20 @@ pub struct LinkSpec {
     #[schemars(length(min = 1, max = 32), inner(length(max = 256)))]
     #[x_kube(validation = http_urls())]
     pub urls: Vec<String>,
-    /// The URLs at which the validators of this object reach the other ledger, if they differ from the field
-    /// urls. The field urls by default.
+    /// The URLs at which the validators of this object reach the other ledger, if these differ from the URLs that all
+    /// members have agreed on. The field urls by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 256)))]
     #[x_kube(validation = http_urls())]
     pub connect: Vec<String>,
-    /// The BlockchainCluster of the other ledger, if it is in this namespace. Its validators may use this
-    /// API whatever networkPolicy.apiFrom says. None by default.
+    /// The name of the other ledger's BlockchainCluster, if it is in this namespace. The other ledger's validators may
+    /// then connect to this ledger's API, whatever networkPolicy.apiFrom says. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 30))]
     #[x_kube(validation = rules::object_name())]
     pub cluster: Option<String>,
-    /// The key in the Secret keysSecretName that holds the API key; for several URLs, entries URL=KEY. None by
-    /// default.
+    /// Which entry of the Secret links.keysSecretName holds the API key for the other ledger. For several URLs, that
+    /// entry can have a list of the form URL=KEY,URL=KEY. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::data_key())]
@@ -75,7 +75,8 @@ pub struct LinkSpec {
     /// False by default.
     #[serde(default)]
     pub classes: bool,
-    /// Heights of the recoveries that the other ledger had before the link is made. None by default.
+    /// The heights of the recoveries that the other ledger has had before the link is made. On Kubernetes, that ledger
+    /// shows them in status.recoveries. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<u64>,
 }

@@ -37,47 +37,50 @@ use super::{
 )]
 #[serde(rename_all = "camelCase")]
 pub struct LedgerRestoreRehearsalSpec {
-    /// The name of a BlockchainCluster in this namespace. The backup must be of its chain.
+    /// The name of a BlockchainCluster in this namespace. The backup must belong to that ledger's chain.
     #[schemars(length(min = 1, max = 30))]
     #[x_kube(validation = rules::object_name())]
     pub cluster: String,
-    /// Where the backup is. The rights to read and list suffice.
+    /// Where the backup is. The rehearsal needs only the rights to read and to list.
     pub from: BackupPlace,
-    /// When it runs, as for a CronJob, such as "40 3 * * 0". By default it runs once, and again after each
-    /// change of this spec.
+    /// When the rehearsal runs, in the format of a CronJob, such as "40 3 * * 0". Without this field it runs once, and
+    /// again after each change of this spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 128))]
     #[x_kube(validation = cron_in_range())]
     pub schedule: Option<String>,
-    /// The time zone of schedule, such as Europe/Berlin. UTC by default.
+    /// The time zone of the field schedule, such as Europe/Berlin. UTC by default.
     #[serde(default = "utc")]
     #[schemars(length(min = 1, max = 64))]
     pub time_zone: String,
-    /// True starts no further runs. False by default.
+    /// While this field is true, no further run starts. False by default.
     #[serde(default)]
     pub suspend: bool,
-    /// With a schedule, the time without a result after which it is Overdue, in m, h or d. 8d by default.
+    /// If a rehearsal with a schedule has had no result for this long, the condition Ready gets the reason Overdue.
+    /// Give the time in m, h or d. 8d by default.
     #[serde(default = "a_week_and_more")]
     #[schemars(length(max = 8))]
     #[x_kube(validation = period())]
     pub stale_after: String,
-    /// The temporary volume. Size and class of the first validator's volume by default.
+    /// The temporary volume to which the backup is restored. Size and class of the first validator's volume by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<RehearsalVolume>,
-    /// The image that restores, such as registry.example/cairn:2. That of the cluster by default.
+    /// The image that restores the backup, such as registry.example/cairn:2. The ledger's image by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub image: Option<String>,
-    /// CPU and memory of its pod. Those of the first validator by default, as in a real restore.
+    /// CPU and memory of the rehearsal's pod. By default the pod has those of the first validator, as in a real
+    /// restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,
-    /// The ServiceAccount of its pod, for the workload identity of a cloud. That of the namespace by default.
+    /// The ServiceAccount of the rehearsal's pod, for the workload identity of a cloud. The namespace's default account
+    /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub service_account_name: Option<String>,
-    /// A PodTemplateSpec that is merged over that of its pod, whose container is named rehearse.
+    /// A PodTemplateSpec that is merged over the template of the rehearsal's pod. Its container is named rehearse.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::pod_overrides")]
     pub pod_overrides: Option<serde_json::Value>,
@@ -100,18 +103,18 @@ pub struct LedgerRestoreRehearsalStatus {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RehearsalRun {
-    /// The name of its Job.
+    /// The name of the run's Job.
     pub job: String,
-    /// When it ended.
+    /// When the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
-    /// Why it failed. Absent if the backup was restored.
+    /// Why the run failed. This field is absent if the backup was restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// The chain id.
+    /// The id of the chain that was restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain_id: Option<String>,
-    /// The last block that was restored.
+    /// The height of the last block that was restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub height: Option<u64>,
     /// The time of the last block that was restored. A real restore would have lost all later writes.
@@ -120,7 +123,8 @@ pub struct RehearsalRun {
     /// The number of committed transactions that were restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<u64>,
-    /// Seconds to read, verify, write and open the ledger, rounded up. The start of the pod is not counted.
+    /// How many seconds it took to read, verify, write and open the ledger, rounded up. The start of the pod is not
+    /// counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration_seconds: Option<u64>,
 }
@@ -162,12 +166,12 @@ fn subject_stays() -> Rule {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RehearsalVolume {
-    /// Size, such as 20Gi. That of the first validator's volume by default.
+    /// The size of the volume, such as 20Gi. That of the first validator's volume by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::quantity")]
     #[x_kube(validation = rules::volume_size())]
     pub size: Option<Quantity>,
-    /// StorageClass. That of the first validator's volume by default.
+    /// The StorageClass of the volume. That of the first validator's volume by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::class_name())]

@@ -12,44 +12,47 @@ use super::{BackupPlace, rules};
 #[x_kube(validation = has_a_limit(), validation = history_has_a_bucket())]
 #[x_kube(validation = bucket_is_for_history())]
 pub struct BlockRetention {
-    /// How long blocks are kept, in m, h or d, such as 30d. No limit by default.
+    /// Blocks that are older than this may be dropped. Give the age in m, h or d, such as 30d. No limit by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8))]
     #[x_kube(validation = super::backup::period())]
     pub age: Option<String>,
-    /// The size of the blocks that are kept, in Mi, Gi or Ti, such as 20Gi. No limit by default.
+    /// The oldest blocks may be dropped while all blocks together are larger than this. Give the size in Mi, Gi or Ti,
+    /// such as 20Gi. No limit by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 8))]
     #[x_kube(validation = size())]
     pub size: Option<String>,
-    /// Names of validators that keep all blocks and their indexes. Not for observers. None by default.
+    /// The names of validators that keep all blocks and their indexes. You cannot set this field for observers. None by
+    /// default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Set)]
     #[schemars(length(max = 31), inner(length(max = 20)))]
     pub except: Vec<String>,
-    /// Where a node finds the blocks that it has dropped. With Backup it reads them from the bucket in
-    /// backup, keeps all indexes, and answers like a node with all blocks. None by default.
+    /// Where a node finds the blocks that it has dropped. The schema has the description of its type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<BlockHistory>,
-    /// The bucket from which dropped blocks are read, if history is Backup. A LedgerBackupSchedule of this
-    /// ledger must write to it.
+    /// The bucket from which a node reads dropped blocks, if the field history is Backup. A LedgerBackupSchedule of
+    /// this ledger must write to that bucket.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupPlace>,
-    /// The ServiceAccount of the pods that read the bucket, for the workload identity of a cloud. A restore
-    /// and a memberKeySigner in these pods then use it too. Their own by default.
+    /// The ServiceAccount of the pods that read the bucket, for the workload identity of a cloud. A restore and a
+    /// memberKeySigner in these pods then use that account too. The pods' own accounts by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub service_account_name: Option<String>,
-    /// TCP ports of the bucket and of the source of its credentials, which the NetworkPolicy opens in addition
-    /// to 443. None by default.
+    /// Further TCP ports that the NetworkPolicy opens for the bucket, and for the service that issues its credentials.
+    /// Port 443 is always open. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(range(min = 1, max = 65_535)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub egress_ports: Vec<u16>,
 }
 
-/// Where a node finds the blocks that it has dropped.
+/// Where a node finds the blocks that it has dropped. With None, a request that needs those blocks fails. With Backup,
+/// the node reads them from the bucket in the field backup, keeps all indexes, and answers like a node that has all
+/// blocks. None by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum BlockHistory {
     /// Nowhere: a request that needs them fails.

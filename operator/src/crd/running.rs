@@ -13,18 +13,18 @@ use super::{rules, schemas};
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UpdateSpec {
-    /// RollingUpdate changes the validators without asking. Supervised waits until the annotation
-    /// cairndb.io/approve-update has the object's generation. OnDelete changes a validator when you
-    /// delete its pod. RollingUpdate by default.
+    /// When the validators are updated. With RollingUpdate, the operator begins at once. With Supervised, it waits
+    /// until the annotation cairndb.io/approve-update has the generation of this object, which "kubectl cairn approve"
+    /// sets. With OnDelete, a validator is updated when you delete its pod. RollingUpdate by default.
     #[serde(default)]
     pub strategy: UpdateStrategy,
-    /// Seconds after which the update halts if a changed validator is not ready: 30 to 86400. 600
-    /// by default.
+    /// If an updated validator is not ready after this many seconds, the update halts. The range is 30 to 86400. 600 by
+    /// default.
     #[serde(default = "update_timeout")]
     #[schemars(range(min = 30, max = 86_400))]
     pub timeout_seconds: u32,
-    /// How many blocks a validator may be behind the highest and still count as caught up: 1 to
-    /// 100000. 3 by default.
+    /// How many blocks a validator may be behind the highest block, and still count as up to date: 1 to 100000. 3 by
+    /// default.
     #[serde(default = "max_lag")]
     #[schemars(range(min = 1, max = 100_000))]
     pub max_lag_blocks: u32,
@@ -64,21 +64,25 @@ pub enum UpdateStrategy {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AvailabilitySpec {
-    /// Auto allows an eviction only if more than 2/3 of the voting power still votes afterwards.
-    /// InTurns also keeps it apart from the evictions of other organisations at all times, for which
-    /// the operator has to run. Disabled creates no PodDisruptionBudget. Auto by default.
+    /// When Kubernetes may evict a validator. Auto allows an eviction only if more than 2/3 of the voting power still
+    /// votes afterwards. InTurns also makes every eviction wait for this organisation's turn, so that two organisations
+    /// never evict at the same time. With InTurns, an eviction needs a running operator. Disabled creates no
+    /// PodDisruptionBudget. Auto by default.
     #[serde(default)]
     pub pod_disruption_budget: DisruptionBudget,
-    /// Whether two validators may share a node (or a zone, if topologyKey names one): Preferred (only if there
-    /// is no other place), Required (never) or None (yes). Preferred by default.
+    /// Whether validators are kept on different Kubernetes nodes, or in different zones if topologyKey names the label
+    /// of zones. With Preferred, two validators share a place only if there is no other place. With Required, they
+    /// never do. With None, they are not kept apart. Preferred by default.
     #[serde(default)]
     pub anti_affinity: AntiAffinity,
-    /// A label of nodes, such as topology.kubernetes.io/zone. kubernetes.io/hostname by default.
+    /// The label of Kubernetes nodes by which antiAffinity tells places apart, such as topology.kubernetes.io/zone.
+    /// kubernetes.io/hostname by default.
     #[serde(default = "hostname")]
     #[schemars(length(min = 1, max = 317))]
     #[x_kube(validation = rules::label_key())]
     pub topology_key: String,
-    /// Further constraints for the placement of validators. PDs, stores and gateways each follow them among themselves. None by default.
+    /// Further constraints for the placement of the validators. The same constraints also spread TiKV's PDs, TiKV's
+    /// stores and the gateway's pods, each group by itself. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
@@ -127,16 +131,17 @@ pub enum AntiAffinity {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NetworkPolicySpec {
-    /// Denies all connections except those of peers, the API, metrics and the operator. True by
-    /// default.
+    /// Whether the operator makes NetworkPolicies. They deny all connections except those of peers, of the API's
+    /// callers, of scrapers of metrics, and of the operator. True by default.
     #[serde(default = "yes")]
     pub enabled: bool,
-    /// Who may use the API, as NetworkPolicyPeers. The pods of this namespace by default.
+    /// Who may connect to the API, as NetworkPolicyPeers. The pods of this namespace by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub api_from: Vec<NetworkPolicyPeer>,
-    /// Who may read metrics on the admin port, as NetworkPolicyPeers. By default the operator, and
-    /// with monitoring.podMonitor a Prometheus in this namespace or in a usual one, such as monitoring.
+    /// Who may read metrics on the admin port, as NetworkPolicyPeers. The operator always may. If this list is empty
+    /// and monitoring.podMonitor is true, so may a Prometheus in this namespace, or in a usual namespace such as
+    /// monitoring.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub metrics_from: Vec<NetworkPolicyPeer>,
@@ -156,12 +161,12 @@ impl Default for NetworkPolicySpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ProxySpec {
-    /// Its URL with the port, such as http://proxy.example:3128.
+    /// The proxy's URL with its port, such as http://proxy.example:3128.
     #[schemars(length(max = 269))]
     #[x_kube(validation = rules::proxy_url())]
     pub url: String,
-    /// Hosts, and domains with a leading dot, that are reached directly, in addition to localhost,
-    /// .svc and .cluster.local. None by default.
+    /// Further hosts that are reached without the proxy. Write a whole domain with a leading dot. The proxy is never
+    /// used for localhost, .svc and .cluster.local. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 253)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
@@ -172,18 +177,18 @@ pub struct ProxySpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MonitoringSpec {
-    /// Creates a PodMonitor. False by default.
+    /// Creates a PodMonitor, so that Prometheus scrapes the ledger's metrics. False by default.
     #[serde(default)]
     pub pod_monitor: bool,
-    /// Creates a PrometheusRule. False by default.
+    /// Creates a PrometheusRule with the ledger's alerts. False by default.
     #[serde(default)]
     pub rules: bool,
     /// Creates a ConfigMap with the ledger's dashboard and the label grafana_dashboard: "1", for Grafana's
     /// sidecar. False by default.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dashboards: bool,
-    /// Labels of these objects, by which some Prometheus installations select them.
-    /// None by default.
+    /// Labels for the objects that the field monitoring creates. Some Prometheus installations select objects by such
+    /// labels. None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::labels")]
     pub labels: BTreeMap<String, String>,

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use super::{BlockchainCluster, SecretKeyRef, ValidatorSpec};
 use crate::names::{LABEL_SHARDED_LEDGER, MEMBER_KEY_ENTRY, member_key_secret};
 
-/// Where a new validator without memberKeySecret keeps its member key: Secrets, or Volumes, with which no backup can
-/// continue the chain. A Job makes the Secret LEDGER-VALIDATOR-member-key unless it exists. A change affects no
-/// validator that exists. A ledger of an earlier operator keeps its place, see status.defaultMemberKeys. Secrets by
-/// default.
+/// Where a new validator keeps its member key, if it has no memberKeySecret. With Secrets, the key is in the Secret
+/// LEDGER-VALIDATOR-member-key, which a Job makes unless it exists. With Volumes, the key is only on the validator's
+/// volume, so no backup can continue the chain after the loss of all volumes. A change does not affect existing
+/// validators. status.defaultMemberKeys shows the value that applies without this field. Secrets by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum MemberKeyPlace {
     /// On their volumes.
@@ -25,10 +25,11 @@ pub enum MemberKeyPlace {
 /// The Secret with the member key of a validator that has no memberKeySecret.
 #[derive(KubeSchema, Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeySecret {
-    /// Its name.
+    /// The name of the Secret.
     pub name: String,
-    /// New: the Job may make it. Required: it has the key of this validator, and is never made again. Possible:
-    /// the validator returns to an earlier volume, and uses the Secret if there is one.
+    /// What happens if the Secret is missing. With New, the Job may make the Secret. With Required, the Secret has held
+    /// this validator's key, so the Job never makes it again. With Possible, the validator returns to an earlier
+    /// volume, and uses the Secret only if it exists.
     #[schemars(with = "String")]
     pub need: SecretNeed,
 }
@@ -59,7 +60,8 @@ pub struct SecretsStatus {
     /// Whether the ledger has all of its Secrets.
     #[serde(default)]
     pub state: super::ComponentState,
-    /// The Secrets that exist. Keep a copy of them outside the Kubernetes cluster, except of the resume keys.
+    /// The names of the Secrets that exist. Keep a copy of each outside the Kubernetes cluster, but keep no copy of the
+    /// Secret with the resume keys.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     #[schemars(with = "Vec<String>")]
     pub present: BTreeSet<String>,
@@ -70,10 +72,11 @@ pub struct SecretsStatus {
     /// The fingerprint of the gateway's secret, as the Job has last found it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway_fingerprint: Option<String>,
-    /// When the first of TiKV's certificates expires.
+    /// The earliest time at which one of TiKV's certificates expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tikv_certificates_expire: Option<Time>,
-    /// A hash of the value of the annotation cairndb.io/renew-certificates for which they were last renewed.
+    /// A hash of the value that the annotation cairndb.io/renew-certificates had when TiKV's certificates were last
+    /// renewed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewal: Option<String>,
 }

@@ -30,33 +30,34 @@ use super::{BlockchainClusterSpec, gateway, schemas};
 #[x_kube(validation = overridden_shards_exist())]
 #[serde(rename_all = "camelCase")]
 pub struct ShardedLedgerSpec {
-    /// Number of shards: 1 to 64. It can grow, but not shrink.
+    /// The number of shards: 1 to 64. You can raise the number, but not lower it.
     #[schemars(range(min = 1, max = 64))]
     #[x_kube(validation = only_grows("shards cannot be removed, because assets stay where they were created"))]
     pub shards: u32,
-    /// Number of shards over which clients spread creations with an idempotency key. Raise it only while no
-    /// such creation is under way. The first value of shards by default.
+    /// The number of shards, from the first on, over which clients spread new assets that have an idempotency key.
+    /// Raise the number only while no such creation is under way, because a retry could reach another shard and create
+    /// a second asset. The first value of shards by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 64))]
     #[x_kube(validation = only_grows("keyedShards can only grow"))]
     pub keyed_shards: Option<u32>,
-    /// The spec of each shard's BlockchainCluster. Host names, prefixes and the like get the number of the
-    /// shard, see docs/guides/shards.md.
+    /// The spec of each shard's BlockchainCluster. The operator adds the shard's number to host names, prefixes and
+    /// similar values. See docs/guides/shards.md#what-differs-between-shards.
     #[schemars(schema_with = "template")]
     pub template: BlockchainClusterSpec,
     /// What differs from the template for single shards. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["shard".into()]))]
     pub overrides: Vec<ShardOverride>,
-    /// The URLs at which the shards are reached from outside, with {shard} for the name:
-    /// https://{shard}.ledger.example. The votes for the links between shards contain them, so all
-    /// organisations must give the same URLs. The URLs inside the Kubernetes cluster by default.
+    /// The URLs at which the shards are reached from outside. {shard} stands for a shard's name, as in
+    /// https://{shard}.ledger.example. All organisations must give the same URLs, because the votes for the links
+    /// between the shards contain them. The URLs inside the Kubernetes cluster by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32), inner(length(max = 250)))]
     #[x_kube(validation = url_patterns())]
     pub external_urls: Vec<String>,
-    /// The spec of a LedgerBackupSchedule for each shard, without backup.cluster. For shard N, /shard-N is
-    /// appended to a url, and -N to a claimName. None by default.
+    /// Regular backups of each shard. The value is the spec of a LedgerBackupSchedule without backup.cluster. For shard
+    /// N, the operator appends /shard-N to the url of the backup, or -N to its claimName. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "super::backup::schedule_of_own_cluster")]
     pub backup_schedule: Option<Value>,
@@ -75,8 +76,8 @@ impl ShardedLedgerSpec {
 pub struct ShardOverride {
     /// The number of the shard, from 0.
     pub shard: u32,
-    /// Fields of a BlockchainCluster's spec, which are merged over the template as they are. A list replaces
-    /// that of the template.
+    /// Fields of a BlockchainCluster's spec that are merged over the template for this shard. The operator adds no
+    /// number of the shard to these values. A list replaces the template's whole list.
     #[schemars(schema_with = "schemas::any_object")]
     pub spec: Value,
 }
@@ -85,13 +86,15 @@ pub struct ShardOverride {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ShardedLedgerStatus {
-    /// Whether the template's whenDeleted: Retain is absent, or has yet to reach the shards.
+    /// Whether the shards' volumes would be deleted with this object. After you change the template's
+    /// storage.retention.whenDeleted to Retain, this field stays true until the change has reached all shards.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub owns_volumes: bool,
     /// The generation of the spec that this status describes; -1 until the operator has seen the object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The number of shards that this object began with. Only they are restored from template.bootstrap.restore.
+    /// The number of shards that this object began with. Only those shards are restored from
+    /// template.bootstrap.restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initial_shards: Option<u32>,
     /// Number of shards in the list of shards that clients read.
@@ -113,14 +116,14 @@ pub struct ShardedLedgerStatus {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ShardStatus {
-    /// Its name for clients, such as shard-0.
+    /// The shard's name for clients, such as shard-0.
     pub name: String,
-    /// Its BlockchainCluster.
+    /// The name of the shard's BlockchainCluster.
     pub cluster: String,
-    /// Its chain id. It never changes.
+    /// The shard's chain id, which never changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain_id: Option<String>,
-    /// Ready, or the reason why it is not.
+    /// Ready, or the reason why the shard is not ready.
     pub reason: String,
 }
 

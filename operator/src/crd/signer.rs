@@ -12,20 +12,20 @@ use super::{rules, schemas};
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SignerSpec {
-    /// Its image, with tag or digest. It runs as the validator's user, and can write only to /tmp and to
-    /// /run/cairn-signer, where it creates its socket.
+    /// The signer's image, with a tag or a digest. The container runs as the validator's user. It can write only to
+    /// /tmp, and to /run/cairn-signer, where it must create its socket.
     #[schemars(length(min = 1, max = 512))]
     pub image: String,
-    /// Its program and arguments. Those of the image by default.
+    /// The signer's program and arguments. Those of the image by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(length(max = 4096)))]
     pub command: Vec<String>,
-    /// A Secret whose keys become its environment variables, such as a PIN. None by default.
+    /// A Secret whose keys become the signer's environment variables, for example for a PIN. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub env_secret: Option<String>,
-    /// A Secret whose keys become its files in /etc/cairn-signer. None by default.
+    /// A Secret whose keys become files in the signer's folder /etc/cairn-signer. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     #[x_kube(validation = rules::object_name())]
@@ -38,7 +38,7 @@ pub struct SignerSpec {
     #[serde(default = "https")]
     #[schemars(length(max = 16), inner(range(min = 1)))]
     pub egress_ports: Vec<u16>,
-    /// Its CPU and memory. None requested by default.
+    /// CPU and memory of the signer's container. None requested by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,

@@ -69,8 +69,8 @@ use super::{
 #[x_kube(validation = rules::volumes_keep_their_class(), validation = rules::volumes_keep_their_access_mode())]
 #[serde(rename_all = "camelCase")]
 pub struct BlockchainClusterSpec {
-    /// The validators that this object runs, each with a unique name: 1 to 31. A federation of 4 or
-    /// more tolerates a faulty one; smaller ones tolerate none. An object of observers only has none.
+    /// The validators that this object runs: 1 to 31, each with a unique name. A federation needs at least four
+    /// validators to tolerate a faulty validator. Leave the list out if this object runs only observers.
     #[serde(default)]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     #[schemars(length(max = 31))]
@@ -86,71 +86,74 @@ pub struct BlockchainClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub federation: Option<FederationSpec>,
 
-    /// Lets a removed validator or a replaced member key return: the validator's name, and the time of that
-    /// change, which the conditions name. It does not cover later changes. None by default.
+    /// Lets a removed validator or a replaced member key return. Each entry maps a validator's name to the time of the
+    /// removal or replacement, which the condition with the reason ReadmissionHeld names. An entry covers only that one
+    /// return. None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::times")]
     pub readmit: BTreeMap<String, Time>,
 
-    /// Nodes that follow and verify the chain without a vote, serve reads, and feed sinks; see
-    /// docs/guides/observers.md. They need protocol 3. None by default.
+    /// Observers are nodes that follow and verify the chain without a vote. They serve reads, and feed sinks. See
+    /// docs/guides/observers.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observers: Option<ObserversSpec>,
 
-    /// A gateway, which signs plain JSON for your applications, such as {replicas: 2}. Once it has served, the field can
-    /// be removed only after replicas: 0. See docs/guides/kubernetes.md#run-a-gateway. None by default.
+    /// A gateway, which takes plain JSON from your applications and signs the transactions for them. {replicas: 2} is
+    /// enough to run one. To remove a gateway that has served, first apply replicas: 0, and then remove this field. See
+    /// docs/guides/kubernetes.md#run-a-gateway. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<super::LedgerGatewaySpec>,
 
-    /// The spec of a LedgerBackupSchedule, without backup.cluster. The operator makes it as NAME-backup. Removing the
-    /// field deletes no backup. None by default.
+    /// Regular backups of this ledger. The value is the spec of a LedgerBackupSchedule without backup.cluster, from
+    /// which the operator makes the LedgerBackupSchedule NAME-backup. Removing this field deletes no backup. None by
+    /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "super::backup::schedule_of_own_cluster")]
     pub backup_schedule: Option<serde_json::Value>,
 
-    /// Observers that run elsewhere, and that the validators of this object admit: at most 15. Each can read
-    /// the whole ledger. Removing an entry revokes that observer. None by default.
+    /// At most 15 observers that run elsewhere, and that the validators of this object admit. Each of these observers
+    /// can read the whole ledger. Removing an entry revokes that observer's access. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     #[schemars(length(max = 15))]
     #[x_kube(validation = rules::observer_keys_differ())]
     pub admitted_observers: Vec<AdmittedObserver>,
 
-    /// Links to other ledgers, over which assets move; see docs/guides/shards.md. They need
-    /// protocol 3. None by default.
+    /// Links to other ledgers, over which assets can move. See docs/guides/links.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub links: Option<super::LinksSpec>,
 
-    /// How the genesis is created. By default the operator collects the public keys of the
-    /// validators, and publishes the genesis document. Cannot be changed, but a finished restore can be removed.
+    /// How the chain begins. By default the operator collects the public keys of the validators, and publishes the
+    /// genesis document. This field cannot be changed, except that you can remove a restore that has finished.
     #[serde(default)]
     #[x_kube(validation = rules::bootstrap_stays())]
     pub bootstrap: BootstrapSpec,
 
-    /// The chain. Its name is the name of this object by default.
+    /// The name, the id and the protocol of the chain.
     #[serde(default)]
     pub chain: ChainSpec,
 
-    /// The validators' image.
+    /// The validators' image. Fields that you leave out come from status.defaultImage.
     #[serde(default)]
     pub image: ImageSpec,
 
-    /// What orders the transactions. A change reaches one validator at a time.
+    /// How the validators order transactions. The operator applies a change to one validator at a time.
     #[serde(default)]
     pub order: OrderSpec,
 
-    /// How long a proposer waits for the log to order a batch: 1ms to 500ms; see
-    /// docs/guides/tikv.md#when-tikv-orders. A change restarts the validators, one at a time. 50ms by default.
+    /// How long a proposer waits for the log to order a batch of transactions: 1ms to 500ms. A change restarts the
+    /// validators, one at a time. See docs/guides/tikv.md#when-tikv-orders. 50ms by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16))]
     #[x_kube(validation = rules::log_wait())]
     pub log_wait: Option<String>,
 
-    /// Where blocks and state are stored. After a change each validator copies them while it votes.
+    /// Where the validators store blocks and state. After a change, each validator copies its blocks to the new store,
+    /// and goes on voting meanwhile.
     #[serde(default)]
     pub store: StoreSpec,
 
-    /// The TiKV cluster, if `order` or `store` uses one.
+    /// The TiKV cluster. Set this field if order.type or store.type is TiKV, and only then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tikv: Option<TikvSpec>,
 
@@ -158,17 +161,19 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub storage: StorageSpec,
 
-    /// Lets the validators drop old blocks, once a verified LedgerBackup has them, or enough validators that
-    /// keep all blocks do. Unless history is Backup, they then keep no search index and no index of accounts.
-    /// It does not apply to observers. See docs/guides/pruning.md. None by default.
+    /// Lets the validators drop old blocks. A validator drops a block only when a verified LedgerBackup has that block,
+    /// or when enough other validators keep all blocks. Unless retention.history is Backup, a validator that drops
+    /// blocks keeps no search index and no index of accounts. This field does not apply to observers. See
+    /// docs/guides/pruning.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<super::BlockRetention>,
 
-    /// The client API: Service, access from outside, certificate.
+    /// The API that clients call: who may use it, its Service, its routes from outside, and its certificate.
     #[serde(default)]
     pub api: ApiSpec,
 
-    /// How a new image, configuration or volume size is applied: always to one validator at a time.
+    /// How the operator applies changes that need a restart, such as a new image or configuration. It restarts one
+    /// validator at a time.
     #[serde(default)]
     pub update: UpdateSpec,
 
@@ -176,13 +181,13 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub availability: AvailabilitySpec,
 
-    /// CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is created without them
-    /// requests 100m and 384Mi by default; {} requests nothing.
+    /// CPU and memory of each validator; see docs/guides/sizing.md. If you create a ledger without this field, each
+    /// validator requests 100m of CPU and 384Mi of memory. The value {} requests nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,
 
-    /// Labels that a validator's node must have. None by default.
+    /// Labels that the Kubernetes node of a validator must have. None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::node_labels")]
     pub node_selector: BTreeMap<String, String>,
@@ -192,42 +197,43 @@ pub struct BlockchainClusterSpec {
     #[schemars(length(max = 32))]
     pub tolerations: Vec<Toleration>,
 
-    /// PriorityClass of the validators. None by default.
+    /// The PriorityClass of the validators' pods. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::object_name())]
     pub priority_class_name: Option<String>,
 
-    /// Labels of all objects of this cluster, except for backups. Its pods have them too: a change
-    /// restarts the validators, one at a time. None by default.
+    /// Labels for all objects that the operator makes for this ledger, except for backups. The pods get the labels too,
+    /// so a change restarts the validators, one at a time. None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::labels")]
     pub common_labels: BTreeMap<String, String>,
 
-    /// Annotations of all objects of this cluster. They are applied like commonLabels. None by default.
+    /// Annotations for all objects that the operator makes for this ledger. The pods get the annotations too, so a
+    /// change restarts the validators, one at a time. None by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::annotations")]
     pub common_annotations: BTreeMap<String, String>,
 
-    /// Any text, such as the time. A change restarts the validators as an update does. None by
-    /// default.
+    /// Change this text, for example to the present time, to restart the validators. They restart as in an update. None
+    /// by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub restarted_at: Option<String>,
 
-    /// An HTTP proxy for the validators' requests to an OpenID provider and a trace collector, and for
-    /// buckets with backups. The mesh, TiKV and the metadata services of clouds never use it. None by default.
+    /// An HTTP proxy for requests to an OpenID provider, to a trace collector, and to buckets with backups. Connections
+    /// between nodes, to TiKV and to the metadata services of clouds never use the proxy. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy: Option<ProxySpec>,
 
-    /// A PodTemplateSpec that is merged over the operator's, for settings without a field of their
-    /// own.
+    /// A PodTemplateSpec that is merged over the operator's template for the validators' pods. Use it for settings that
+    /// have no field in this spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::pod_overrides")]
     pub pod_overrides: Option<serde_json::Value>,
 
-    /// Further fields of the validators' `cairn.toml`, see docs/reference/configuration.md:
-    /// `{"mempool": {"transactions": 20000}}`. Fields that the operator writes cannot be set here.
+    /// Further settings for the validators' `cairn.toml`, such as `{"mempool": {"transactions": 20000}}`. You cannot
+    /// set what the operator writes itself. See docs/reference/configuration.md.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::config")]
     pub config: Option<serde_json::Value>,
@@ -236,18 +242,19 @@ pub struct BlockchainClusterSpec {
     #[serde(default)]
     pub network_policy: NetworkPolicySpec,
 
-    /// Objects for the Prometheus operator, if it is installed.
+    /// Objects for Prometheus and Grafana. The PodMonitor and the PrometheusRule need the Prometheus operator.
     #[serde(default)]
     pub monitoring: MonitoringSpec,
 
-    /// Names of validators whose pods are stopped at once, even if the quorum is lost. Their
-    /// volumes are kept, unless their claims are being deleted. None by default.
+    /// The names of validators to stop. The operator stops their pods at once, even if the ledger loses its quorum.
+    /// Their volumes stay, unless their claims are being deleted. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Set)]
     #[schemars(length(max = 31), inner(length(max = 20)))]
     pub fenced_validators: Vec<String>,
 
-    /// True stops all pods and keeps all volumes; a pod whose claim is being deleted runs on. paused takes precedence. False by default.
+    /// True stops all pods, and keeps all volumes. A pod whose claim is being deleted keeps running. While paused is
+    /// true, this field has no effect. False by default.
     #[serde(default)]
     pub suspend: bool,
 
@@ -334,50 +341,51 @@ impl BlockchainClusterSpec {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rules::signer_has_its_file())]
 pub struct ValidatorSpec {
-    /// Its name in the federation: a DNS label of at most 20 characters. Cannot be changed.
+    /// The validator's name in the federation: a DNS label of at most 20 characters. It cannot be changed.
     #[schemars(length(max = 20))]
     #[x_kube(validation = rules::validator_name())]
     #[x_kube(validation = rules::validator_name_is_free())]
     pub name: String,
-    /// Its voting power, at least 1. 1 by default.
+    /// The validator's voting power, at least 1. 1 by default.
     #[serde(default = "one")]
     #[schemars(range(min = 1, max = u32::MAX))]
     pub power: u32,
-    /// A Secret with the member's private key. By default spec.memberKeys decides where it
-    /// is. Another key restarts the validator, which votes again when the others have elected that key.
+    /// A Secret with the validator's private member key. Without this field, spec.memberKeys decides where the key is.
+    /// If you name another key, the validator restarts, and votes again when the other validators have elected that
+    /// key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key_secret: Option<SecretKeyRef>,
-    /// A container that signs with a member key in a KMS or HSM. memberKeySecret then holds a signer file
-    /// with the public key and the socket, see docs/guides/access.md. None by default.
+    /// A container that signs for the validator with a member key in a KMS or HSM. memberKeySecret must then hold a
+    /// signer file, which names the public key and the signer's socket. See docs/guides/access.md. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key_signer: Option<SignerSpec>,
-    /// Address of its mesh port for the validators of other organisations, as host:port. The validator announces it
-    /// to them, also after a change. By default the load balancer of meshService, or else its Service
-    /// inside the Kubernetes cluster.
+    /// The host:port at which the validators of other organisations reach this validator's mesh port. The validator
+    /// announces this address to them, also after a change. By default it is the address of the load balancer of
+    /// meshService, or else of the validator's Service inside the Kubernetes cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 261))]
     #[x_kube(validation = rules::host_port())]
     pub endpoint: Option<String>,
-    /// A Service for its mesh port, at which other organisations reach it. status.members shows the
-    /// address of a load balancer. None by default.
+    /// A Service through which other organisations reach the validator's mesh port, the port for connections between
+    /// nodes. If the Service has a load balancer, status.members shows its address. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mesh_service: Option<ServiceSpec>,
-    /// Its own image, if it should differ. spec.image by default.
+    /// An image for only this validator. spec.image by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<ImageSpec>,
-    /// CPU and memory. They replace spec.resources as a whole, limits included. spec.resources by
-    /// default.
+    /// CPU and memory of this validator. The value replaces spec.resources as a whole, including the limits.
+    /// spec.resources by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,
-    /// Its volume. spec.storage.data by default.
+    /// The volume of this validator. spec.storage.data by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<VolumeSpec>,
-    /// Labels that its node must have. spec.nodeSelector by default.
+    /// Labels that the Kubernetes node of this validator must have. spec.nodeSelector by default.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schemas::node_labels")]
     pub node_selector: BTreeMap<String, String>,
-    /// Taints that it tolerates. spec.tolerations by default.
+    /// Taints that this validator tolerates. spec.tolerations by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub tolerations: Vec<Toleration>,
@@ -404,12 +412,14 @@ pub struct SecretKeyRef {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FederationSpec {
-    /// The organisation that runs this Kubernetes cluster, for status.trust. "self" by default.
+    /// The name of the organisation that runs this Kubernetes cluster. status.trust adds up the voting power by these
+    /// names. self by default.
     #[serde(default = "this_domain")]
     #[schemars(length(min = 1, max = 253))]
     pub admin_domain: String,
-    /// The validators of other organisations, each with a unique name: at most 127. Deleting an entry
-    /// is a vote to remove it, but a missing list removes nobody. None by default.
+    /// The validators of other organisations: at most 127, each with a unique name. Deleting an entry is a vote to
+    /// remove that validator, so an empty list is a vote to remove them all. If the whole field is missing, nobody is
+    /// removed. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     #[schemars(length(max = 127))]
@@ -428,29 +438,29 @@ fn this_domain() -> String {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberSpec {
-    /// Its name in the federation: a DNS label of at most 63 characters.
+    /// The validator's name in the federation: a DNS label of at most 63 characters.
     #[schemars(length(max = 63))]
     #[x_kube(validation = rules::member_name())]
     pub name: String,
-    /// Its public consensus key, in base58 or as an address.
+    /// The validator's public consensus key, in base58 or as an address.
     #[serde(deserialize_with = "crate::crd::keys::bare")]
     #[schemars(length(max = 64))]
     #[x_kube(validation = rules::public_key())]
     pub consensus_key: String,
-    /// Its member's public key, in base58 or as an address.
+    /// The validator's public member key, in base58 or as an address.
     #[serde(deserialize_with = "crate::crd::keys::bare")]
     #[schemars(length(max = 64))]
     #[x_kube(validation = rules::public_key())]
     pub member_key: String,
-    /// Its voting power, at least 1. 1 by default.
+    /// The validator's voting power, at least 1. 1 by default.
     #[serde(default = "one")]
     #[schemars(range(min = 1, max = u32::MAX))]
     pub power: u32,
-    /// Address of its mesh port as host:port, such as bob.example:9987. A change needs no election.
+    /// The host:port of the validator's mesh port, such as bob.example:9987. A change needs no election.
     #[schemars(length(max = 261))]
     #[x_kube(validation = rules::host_port())]
     pub endpoint: String,
-    /// The organisation that runs it.
+    /// The name of the organisation that runs the validator.
     #[schemars(length(min = 1, max = 253))]
     pub admin_domain: String,
 }
@@ -460,13 +470,13 @@ pub struct MemberSpec {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rules::one_bootstrap())]
 pub struct BootstrapSpec {
-    /// A ConfigMap with the genesis document that the federation agreed on. Until it exists,
-    /// status.members shows the public keys of the validators. Without this field, the operator
+    /// A ConfigMap with the genesis document that the federation has agreed on. While that ConfigMap does not exist,
+    /// status.members shows the validators' public keys, which the document needs. Without this field, the operator
     /// creates the document.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub genesis_ref: Option<ConfigMapKeyRef>,
-    /// A backup that the validators begin with, after all volumes of the ledger were lost. Each
-    /// validator needs its earlier member key, in the Secret that it had or in memberKeySecret. It can be removed once
+    /// A backup from which the validators restore the ledger, after all its volumes were lost. Each validator needs its
+    /// earlier member key, either in the same Secret as before or in memberKeySecret. You can remove this field once
     /// status.restored is true. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreSpec>,
@@ -495,19 +505,19 @@ fn genesis_key() -> String {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = rules::chain_name_stays())]
 pub struct ChainSpec {
-    /// Its name in the genesis document. The name of this object by default. Cannot be changed.
+    /// The chain's name in the genesis document. It cannot be changed. The name of this object by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub name: Option<String>,
-    /// The chain id that the genesis document must have: 64 hexadecimal digits. Any by default.
-    /// Cannot be changed once it is set or there is a genesis.
+    /// The chain id that the genesis document must have: 64 hexadecimal digits. This field cannot be changed once it is
+    /// set, or once the ledger has a genesis. Any by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     #[x_kube(validation = rules::chain_id())]
     pub chain_id: Option<String>,
-    /// Approves an upgrade of the chain's rules to this version. Without a value the protocol stays as it is, and a
-    /// chain never returns to an earlier one. A new chain has 7, and a lower number is refused for it. Before 6, the
-    /// operator holds a change of the image.
+    /// Approves an upgrade of the chain to this protocol, which is the version of the ledger's rules. Without this
+    /// field, the chain keeps its protocol. A chain never returns to an earlier protocol. A new chain has protocol 7,
+    /// and the operator refuses a lower number for it. See docs/guides/upgrade.md#upgrade-the-protocol.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 7))]
     pub protocol: Option<u8>,
@@ -518,17 +528,17 @@ pub struct ChainSpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ImageSpec {
-    /// Registry and name, such as registry.example/cairn.
+    /// The image's registry and name, such as registry.example/cairn.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 255))]
     #[x_kube(validation = rules::repository())]
     pub repository: Option<String>,
-    /// Tag. If there is a digest, container runtimes ignore it.
+    /// The image's tag. If digest is set too, container runtimes ignore the tag.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 128))]
     #[x_kube(validation = rules::tag())]
     pub tag: Option<String>,
-    /// Digest: sha256: and 64 hexadecimal digits.
+    /// The image's digest: the prefix sha256: and 64 hexadecimal digits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 71))]
     #[x_kube(validation = rules::digest())]

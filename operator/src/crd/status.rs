@@ -34,59 +34,65 @@ pub struct BlockchainClusterStatus {
     /// Number of validators that run the current spec.
     #[serde(default)]
     pub updated_validators: u32,
-    /// The image of validators that have none of their own.
+    /// The image of the validators that have no image of their own in spec.validators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
     /// The operator's default image at the time when this object was created. It fills the fields that
     /// spec.image lacks. It never changes, so that an upgrade of the operator restarts no validator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_image: Option<String>,
-    /// What applies without spec.memberKeys: Secrets, or for a ledger of an earlier operator the place that it had.
+    /// The value that applies if spec.memberKeys is missing. For a new ledger it is Secrets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub default_member_keys: Option<super::MemberKeyPlace>,
-    /// The version that the validators run; several versions, separated by commas, during an
-    /// update.
+    /// The version of Cairn that the validators run. During an update, the field has several versions, separated by
+    /// commas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub current_version: Option<String>,
-    /// The voting power that votes now, and after a slash the power that a quorum needs, such as 4/3.
+    /// The voting power that votes now, and the power that a quorum needs. For example, 4/3 means that a power of 4
+    /// votes, and 3 is needed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quorum: Option<String>,
     /// The protocol of the next block.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<u16>,
-    /// Number of validators of the federation. During a change also the number that the spec wants, and
-    /// the voting power that an election has and needs, such as "4→5, vote 2 of 3".
+    /// The number of validators in the federation. During a change, the field also has the number that the spec asks
+    /// for, and the state of the election. For example, "4→5, vote 2 of 3" means that the election of a fifth validator
+    /// has a voting power of 2, and needs 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub membership: Option<String>,
-    /// Whether the chain of spec.bootstrap.restore has had a quorum again. From then on the backup is not
-    /// read.
+    /// Whether the chain that was restored from spec.bootstrap.restore has had a quorum again. From then on, the
+    /// validators do not read the backup.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restored: bool,
-    /// A copy of spec.bootstrap.restore, once the chain is restored. It outlives that field.
+    /// A copy of spec.bootstrap.restore, made once the chain is restored. The copy stays when you remove that field
+    /// from the spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::any_object")]
     pub finished_restore: Option<super::RestoreSpec>,
-    /// The newest completed LedgerBackup of this ledger's history, unless its place has failed a verification since.
+    /// The newest completed LedgerBackup of this ledger's history. A backup does not count if a later verification at
+    /// the same place has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_backup: Option<super::LastBackup>,
-    /// Whether the volumes would be deleted with this object. Once it is absent, whenDeleted: Retain is in force.
+    /// Whether the volumes would be deleted with this object. After you change storage.retention.whenDeleted to Retain,
+    /// the change is in force once this field is absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub owns_volumes: bool,
-    /// The order that all validators ran last: Raft, TiKV or Direct. During a change it is the earlier one.
+    /// The order that all validators last had in common: Raft, TiKV or Direct. During a change, the field still has the
+    /// earlier order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub order: Option<OrderKind>,
-    /// Where the validators have their blocks: Embedded, TiKV, or Mixed during a change. Absent if their image
-    /// cannot change its store.
+    /// Where the validators have their blocks: Embedded, TiKV, or Mixed during a change. The field is absent if the
+    /// validators' image cannot change the store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub store: Option<StoreState>,
-    /// Names of the links of spec.links that are open and work.
+    /// The names of the links in spec.links that are open and work.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub open_links: Vec<String>,
-    /// With spec.links, the heights of this chain's recoveries. Another ledger that links to this one lists
-    /// them in the field recoveries of its link.
+    /// The heights of this chain's recoveries, shown only if spec.links is set. Another ledger that links to this
+    /// ledger lists these heights in the field recoveries of its link.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<u64>,
     /// The validator that leads the ordered log. Absent with the order Direct.
@@ -96,11 +102,13 @@ pub struct BlockchainClusterStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub members: Vec<MemberStatus>,
-    /// The validators that have had a vote, and their keys. It keeps an old manifest from bringing any back.
+    /// All validators that have had a vote, with their keys. The operator uses this list to keep an old manifest from
+    /// bringing back a removed validator or a replaced key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
     pub member_history: Vec<super::MemberHistory>,
-    /// The approval of the present generation, which outlives its annotations.
+    /// What the annotations cairndb.io/approve-update and cairndb.io/update-without have approved for the present
+    /// generation of the spec. The approval stays even if the annotations are removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<super::Approval>,
     /// The observers that this object runs.
@@ -121,13 +129,13 @@ pub struct BlockchainClusterStatus {
     /// How the voting power is distributed over organisations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trust: Option<TrustStatus>,
-    /// The validator that is being changed. Only one is changed at a time.
+    /// The change that the operator is making to a validator. It changes only one validator at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<OperationStatus>,
     /// When each certificate expires, by the name of its Secret.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub certificates: BTreeMap<String, Time>,
-    /// Conditions.
+    /// The ledger's conditions, such as Ready. docs/guides/kubernetes.md describes each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schemas::conditions")]
     pub conditions: Vec<Condition>,
@@ -160,38 +168,41 @@ impl BlockchainCluster {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberStatus {
-    /// Its name.
+    /// The validator's name.
     pub name: String,
-    /// Its role.
+    /// The validator's role. A Founding validator waits for the genesis, and a Validator has a vote. A Fenced validator
+    /// is stopped by spec.fencedValidators, and another organisation runs an External validator. A Pending validator
+    /// waits for the election that admits it, and a Removing validator for the election that removes it.
     pub role: MemberRole,
-    /// Whether it is ready; absent if it could not be asked.
+    /// Whether the validator is ready. The field is absent if the operator could not ask the validator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<bool>,
-    /// Why it is not ready or does not vote, or why it could not be asked.
+    /// Why the validator is not ready or does not vote, or why the operator could not ask it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// Its public consensus key, base58.
+    /// The validator's public consensus key, in base58.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consensus_key: Option<String>,
-    /// Its member's public key, base58.
+    /// The validator's public member key, in base58.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_key: Option<String>,
-    /// The Secret with its member key, if the spec names none and the key is not on its volume.
+    /// The Secret with the validator's member key, if the validator has no memberKeySecret and the key is not on its
+    /// volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_secret: Option<super::KeySecret>,
-    /// Its voting power.
+    /// The validator's voting power.
     #[serde(default)]
     pub power: u32,
-    /// The version that it runs.
+    /// The version of Cairn that the validator runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// How far it is behind the highest block.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<Lag>,
-    /// The address of its mesh port for other organisations, as host:port.
+    /// The host:port at which other organisations reach the validator's mesh port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
-    /// The PersistentVolumeClaim of its volume.
+    /// The PersistentVolumeClaim of the validator's volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claim: Option<String>,
 }
@@ -214,7 +225,8 @@ pub enum MemberRole {
     Removing,
 }
 
-/// How far a validator is behind the highest block, in coarse steps that rarely change.
+/// How far the validator is behind the highest block. None means at most update.maxLagBlocks blocks, Blocks means up to
+/// a thousand, and Far means more. The steps are coarse so that the status rarely changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Lag {
     /// At most update.maxLagBlocks.
@@ -233,11 +245,11 @@ pub struct TrustStatus {
     pub validators: u32,
     /// Number of organisations that run the validators.
     pub admin_domains: u32,
-    /// The voting power of the largest organisation, and after a slash the total power, such as 3/4.
+    /// The voting power of the largest organisation and the total voting power, such as 3/4.
     pub largest_domain: String,
-    /// Voting power that may be faulty (f) while the federation still decides correctly.
+    /// How much voting power may be faulty while the federation still decides correctly.
     pub byzantine_tolerated: u32,
-    /// Whether no single organisation can stop or fork the chain.
+    /// True if no single organisation has enough voting power to stop or fork the chain.
     pub byzantine_effective: bool,
 }
 
@@ -248,13 +260,13 @@ pub struct OperationStatus {
     /// The kind of change.
     #[serde(rename = "type")]
     pub kind: OperationKind,
-    /// The validator.
+    /// The name of the validator that is being changed.
     pub target: String,
-    /// The hash of the new pod template, or the new size.
+    /// For an Update, the hash of the new pod template. For a VolumeGrowth, the new size.
     pub to: String,
     /// When the change began.
     pub started_at: Time,
-    /// The uid of the pod that it replaces.
+    /// The uid of the pod that this change replaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<String>,
     /// With update.strategy Supervised, the generation of the spec whose approval allowed this change.

@@ -23,18 +23,19 @@ pub struct StorageSpec {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VolumeSpec {
-    /// Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their size. 20Gi by default.
+    /// The size of the volume, such as 20Gi. An existing smaller volume grows to this size, and a larger volume keeps
+    /// its size. 20Gi by default.
     #[serde(default = "data_size")]
     #[schemars(schema_with = "schemas::quantity")]
     #[x_kube(validation = rules::volume_size())]
     pub size: Quantity,
-    /// StorageClass. The default class of the Kubernetes cluster by default. Cannot be changed.
+    /// The StorageClass of the volume. It cannot be changed. The default class of the Kubernetes cluster by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::class_name())]
     pub storage_class_name: Option<String>,
-    /// ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting the volume if
-    /// the class supports it. ReadWriteOnce by default. Cannot be changed.
+    /// The access mode of the volume, which cannot be changed. ReadWriteOncePod prevents a second pod from mounting the
+    /// volume, if the StorageClass supports that mode. ReadWriteOnce by default.
     #[serde(default)]
     pub access_mode: AccessMode,
 }
@@ -63,13 +64,13 @@ pub enum AccessMode {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RetentionSpec {
-    /// What happens when this object is deleted. Retain keeps the volumes and the genesis, and a
-    /// new object of the same name continues with them. Delete deletes them. Retain by default.
+    /// What happens to the volumes and the genesis when this object is deleted. Retain keeps them, so that a new object
+    /// of the same name continues the ledger. Delete deletes them. Retain by default.
     #[serde(default)]
     pub when_deleted: Retention,
-    /// What happens to the volume of a validator that was removed from spec.validators, once the federation
-    /// has voted it out. Delete needs the value rbac.deleteVolumeClaims of the operator's chart. Retain by
-    /// default.
+    /// What happens to a validator's volume after you have removed the validator from spec.validators, and the
+    /// federation has voted it out. Delete works only with the value rbac.deleteVolumeClaims in the operator's chart.
+    /// Retain by default.
     #[serde(default)]
     pub when_removed: Retention,
 }

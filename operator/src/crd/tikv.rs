@@ -15,22 +15,25 @@ use super::{ComponentState, rules, schemas};
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ManagedTikvSpec {
-    /// The three PDs, which know where the data is. By default each has 2Gi, and requests 100m and 256Mi.
+    /// The three placement drivers (PDs), the servers that know which store has which data. By default each PD has a
+    /// volume of 2Gi, and requests 100m of CPU and 256Mi of memory.
     #[serde(default)]
     pub pd: TikvServersSpec,
-    /// The stores, three of which have each key. By default each has 20Gi, requests 250m and 1Gi, and may use 2Gi.
+    /// The stores, the servers that hold the data. Each key is on three stores. By default each store has a volume of
+    /// 20Gi, requests 250m of CPU and 1Gi of memory, and may use 2Gi.
     #[serde(default)]
     pub stores: TikvStoresSpec,
-    /// Labels that a server's node must have. spec.nodeSelector by default.
+    /// Labels that the Kubernetes node of a PD or a store must have. spec.nodeSelector by default.
     // Server-side apply makes null of an object whose last field it removes. The defaults keep this one from that.
     #[serde(default)]
     #[schemars(schema_with = "schemas::node_labels")]
     pub node_selector: BTreeMap<String, String>,
-    /// Taints that the servers tolerate. spec.tolerations by default.
+    /// Taints that the PDs and the stores tolerate. spec.tolerations by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub tolerations: Vec<Toleration>,
-    /// Any text, such as the time. A change restarts the servers, one at a time. None by default.
+    /// Change this text, for example to the present time, to restart the PDs and the stores, one at a time. None by
+    /// default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub restarted_at: Option<String>,
@@ -40,14 +43,15 @@ pub struct ManagedTikvSpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TikvServersSpec {
-    /// The image, with its tag. By default the one that the servers run, and PingCAP's v8.5.7 for new ones.
+    /// The servers' image, with its tag. Without this field, existing servers keep their image, and a new TiKV gets
+    /// PingCAP's v8.5.7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 455))]
     pub image: Option<String>,
     /// The volume of each server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<TikvVolumeSpec>,
-    /// CPU and memory of each server. They replace the default as a whole.
+    /// CPU and memory of each server. The value replaces the default requests and limits as a whole.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schemas::resources")]
     pub resources: Option<ResourceRequirements>,
@@ -57,14 +61,15 @@ pub struct TikvServersSpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TikvStoresSpec {
-    /// Their least number: 3 to 64. A store that has a volume is never removed. 3 by default.
+    /// The number of stores: 3 to 64. A lower number does not remove a store that already has a volume. 3 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 3, max = 64))]
     pub replicas: Option<u32>,
     /// Image, volume and resources.
     #[serde(flatten)]
     pub servers: TikvServersSpec,
-    /// Text in TOML that is merged over the operator's tikv.toml, except for security, such as "log.level = 'warn'". None by default.
+    /// Further settings in TOML, such as "log.level = 'warn'", which are merged over the operator's tikv.toml. You
+    /// cannot change the section security. None by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16384))]
     pub config: Option<String>,
@@ -74,11 +79,12 @@ pub struct TikvStoresSpec {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TikvVolumeSpec {
-    /// Its least size, such as 100Gi. A volume grows, and never shrinks.
+    /// The size of the volume, such as 100Gi. An existing smaller volume grows to this size, and no volume ever
+    /// shrinks.
     #[schemars(schema_with = "schemas::quantity")]
     #[x_kube(validation = rules::volume_size())]
     pub size: Quantity,
-    /// StorageClass of new volumes. That of spec.storage.data by default.
+    /// The StorageClass of new volumes. That of spec.storage.data by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     #[x_kube(validation = rules::class_name())]
@@ -89,25 +95,26 @@ pub struct TikvVolumeSpec {
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TikvStatus {
-    /// Whether it works as the spec describes.
+    /// Whether TiKV works as the spec describes.
     #[serde(default)]
     pub state: ComponentState,
-    /// PD's id of the cluster.
+    /// The id of the TiKV cluster, as its PDs report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
-    /// Whether its volumes would be deleted with this object.
+    /// Whether TiKV's volumes would be deleted with this object.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub owns_volumes: bool,
-    /// PDs that are healthy, and after a slash all.
+    /// The number of healthy PDs and the number of all PDs, such as 2/3.
     #[serde(default)]
     pub pd: String,
-    /// Stores that are up, and after a slash all.
+    /// The number of stores that are up and the number of all stores, such as 2/3.
     #[serde(default)]
     pub stores: String,
-    /// The servers that the operator has started, until TiKV is whole. The absence of any other is an outage.
+    /// The servers that the operator is starting or restarting. The field disappears when TiKV is healthy again. If any
+    /// other server is down, that counts as an outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub starting: Option<TikvStart>,
-    /// Whether it survives the loss of one Kubernetes node or zone. The condition TikvSpread repeats this.
+    /// Whether TiKV survives the loss of one Kubernetes node or zone. The condition TikvSpread says the same.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spread: Option<TikvSpread>,
 }
@@ -116,9 +123,9 @@ pub struct TikvStatus {
 #[derive(KubeSchema, Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TikvStart {
-    /// The names of their pods.
+    /// The names of the servers' pods.
     pub servers: Vec<String>,
-    /// When it began.
+    /// When the start began.
     pub since: Time,
 }
 
@@ -128,6 +135,6 @@ pub struct TikvStart {
 pub struct TikvSpread {
     /// Spread, MajorityOnNode, MajorityInZone or LocationUnknown.
     pub reason: String,
-    /// The same in one sentence.
+    /// The reason, explained in one sentence.
     pub message: String,
 }
