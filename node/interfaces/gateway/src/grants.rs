@@ -101,6 +101,14 @@ impl Action {
     pub(crate) fn name(self) -> &'static str {
         Self::NAMED.iter().find(|(_, it)| *it == self).map_or("any write", |(name, _)| name)
     }
+
+    /// What a grant must have, as part of a sentence.
+    pub(crate) fn phrase(self) -> String {
+        match self {
+            Self::AnyWrite => "any action that writes".to_owned(),
+            _ => format!("the action `{}`", self.name()),
+        }
+    }
 }
 
 impl WrittenGrant {
@@ -188,7 +196,7 @@ pub(crate) fn authorize(
     left.retain(|grant| grant.has(action));
     if left.is_empty() {
         let who = credential.map_or("this request".to_owned(), ToString::to_string);
-        let why = format!("no grant for {who} has the action `{}`", action.name());
+        let why = format!("no grant for {who} has {}", action.phrase());
         return Err(Rejection::new(ErrorCode::Forbidden, why));
     }
     for mention in mentions {

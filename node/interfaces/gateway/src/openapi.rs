@@ -4,7 +4,6 @@
 use serde_json::{Map, Value, json};
 
 use crate::{
-    grants::Action,
     routes::{self, Route},
     schema::{Field, Kind, answers::PROBLEM, members},
 };
@@ -71,10 +70,8 @@ impl Components {
         let problem = self.schema(Kind::Object(&PROBLEM));
         let needs = if route.is_list() {
             "Each write needs the action of its route.".to_owned()
-        } else if route.action == Action::AnyWrite {
-            "Needs any action that writes.".to_owned()
         } else {
-            format!("Needs the action `{}`.", route.action.name())
+            format!("Needs {}.", route.action.phrase())
         };
         let mut operation = json!({
             "operationId": route.label.trim_start_matches("gateway/"),
