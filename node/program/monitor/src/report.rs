@@ -47,7 +47,7 @@ pub(crate) fn no_quorum(view: &View) -> String {
     let federation = &view.federation;
     let all = federation.validators.unwrap_or(view.validators.len() as u64);
     let rest = if silent.is_empty() { String::new() } else { format!(" ({})", silent.join("; ")) };
-    let is_partial = federation.quorum == Some(true) && (view.validators.len() as u64) < all;
+    let is_partial = (view.validators.len() as u64) < all;
     let advice = if is_partial { "; --admin does not name all validators" } else { "" };
     format!("no quorum: {} of {all} validators respond{rest}{advice}", federation.answering)
 }

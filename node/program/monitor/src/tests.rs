@@ -464,6 +464,7 @@ fn the_state_and_the_exit_code_agree_on_the_quorum() {
         (7, &[], "quorum"),
         (7, &[(0, silent)], "TOO FEW RESPOND"),
         (4, &[(0, silent), (1, silent)], "NO QUORUM"),
+        (7, &[(0, silent), (1, silent)], "NO QUORUM"),
     ];
     for (count, faults, state) in table {
         let mut world = World::new(4);
