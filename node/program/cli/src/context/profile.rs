@@ -94,7 +94,7 @@ pub(crate) struct Connection {
     /// Accept answers that may be out of date, from a validator that cannot reach a quorum, as in an outage
     #[arg(long)]
     pub stale: bool,
-    /// The certificate authority to trust instead of the public ones, in PEM
+    /// The certificates to trust instead of the public authorities: one PEM file, which may hold several
     #[arg(long, env = "CAIRN_CA", value_name = "FILE")]
     ca: Option<PathBuf>,
     #[command(flatten)]
