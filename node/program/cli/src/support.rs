@@ -125,7 +125,9 @@ fn admin_of(path: &Path) -> Result<Admin, Failure> {
     let admin = table.get("listen").and_then(|listen| listen.get("admin"));
     let admin = admin.and_then(toml::Value::as_str).unwrap_or("127.0.0.1:9986");
     let here = admin.replace("0.0.0.0:", "127.0.0.1:").replace("[::]:", "[::1]:");
-    here.parse().map_err(|why: String| unread(path, &why))
+    let has_tls = table.get("api").and_then(|api| api.get("tls")?.get("admin")?.as_bool());
+    let scheme = if has_tls == Some(true) { "https://" } else { "" };
+    format!("{scheme}{here}").parse().map_err(|why: String| unread(path, &why))
 }
 
 /// The log of the package's systemd unit.
@@ -192,6 +194,18 @@ fn machine() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_admin_port_under_tls_is_asked_with_tls() {
+        let path = std::env::temp_dir().join(format!("cairn-support-tls-{}", std::process::id()));
+        let url_with = |text: &str| {
+            fs::write(&path, text).unwrap();
+            admin_of(&path).unwrap().url()
+        };
+        assert_eq!(url_with("[api.tls]\nadmin = true\n"), "https://127.0.0.1:9986");
+        assert_eq!(url_with("[api.tls]\ncert = 'tls.crt'\n"), "http://127.0.0.1:9986");
+        fs::remove_file(&path).unwrap();
+    }
 
     #[test]
     fn secrets_of_a_configuration_are_left_out() {
