@@ -12,7 +12,7 @@ pub(super) static ROUTES: &[Route] = &[
 
 #[rustfmt::skip]
 const CLOSE_KEY: Schema = Schema { name: "CloseKeyRequest", fields: &[
-    required("key", Text, "The idempotency key of a write in which this account is the payer, or the first signer"),
+    required("key", Text, "The idempotency key of a write that this account signs first"),
 ]};
 
 #[rustfmt::skip]
