@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 85a0fcc389f88ac8972e29c62ba5923b
+    cairndb.io/schema-hash: 554a9986e2b86a4ba11ca4b2b57d4c94
   name: shardedledgers.cairndb.io
 spec:
   group: cairndb.io
@@ -48,24 +48,28 @@ spec:
             properties:
               backupSchedule:
                 description: >-
-                  The spec of a LedgerBackupSchedule for each shard, without backup.cluster. For
-                  shard N, /shard-N is appended to a url, and -N to a claimName. None by default.
+                  Regular backups of each shard. The value is the spec of a LedgerBackupSchedule
+                  without backup.cluster. For shard N, the operator appends /shard-N to the url of
+                  the backup, or -N to its claimName. None by default.
                 properties:
                   backup:
-                    description: The spec of each LedgerBackup.
+                    description: The spec of each LedgerBackup that the schedule makes.
                     properties:
                       deletionPolicy:
                         default: Retain
                         description: >-
-                          What happens when this object is deleted. Delete removes the blocks that no
-                          other LedgerBackup or LedgerBackupSchedule of this namespace needs; use it only for
-                          a place that nothing else writes to. Retain by default.
+                          What happens to the backup's files when this object is deleted. Retain keeps
+                          them. Delete removes the blocks that no other LedgerBackup or LedgerBackupSchedule
+                          of this namespace needs, so use Delete only for a place to which nothing else
+                          writes. Retain by default.
                         enum:
                         - Retain
                         - Delete
                         type: string
                       podOverrides:
-                        description: "A PodTemplateSpec that is merged over that of its pod: labels, annotations, nodeSelector, tolerations and so on."
+                        description: >-
+                          A PodTemplateSpec that is merged over the template of the backup's pod, for
+                          labels, annotations, nodeSelector, tolerations and so on.
                         properties:
                           metadata:
                             properties:
@@ -146,13 +150,13 @@ spec:
                           rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
                       rateLimit:
                         description: >-
-                          Megabytes a second that are read from the validator at most. No limit by
-                          default.
+                          The highest rate at which the backup reads from the validator, in megabytes a
+                          second. No limit by default.
                         maximum: 1000000
                         minimum: 1
                         type: integer
                       resources:
-                        description: CPU and memory of its pod. None requested by default.
+                        description: CPU and memory of the backup's pod. None requested by default.
                         properties:
                           limits:
                             additionalProperties:
@@ -171,24 +175,25 @@ spec:
                         type: object
                       serviceAccountName:
                         description: >-
-                          The ServiceAccount of its pod, for the workload identity of a cloud. That of
-                          the namespace by default.
+                          The ServiceAccount of the backup's pod, for the workload identity of a cloud.
+                          The namespace's default account by default.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
                         - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                           rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       to:
-                        description: Where the backup is. All backups at one place share their files.
+                        description: Where the backup is written. All backups at one place share their files.
                         properties:
                           caConfigMap:
                             description: >-
-                              The certificate authority of the server or the proxy, which is trusted beside
-                              the public ones. None by default.
+                              A ConfigMap with the certificate authority of the bucket's server or of the
+                              proxy. That authority is trusted in addition to the public authorities. None by
+                              default.
                             properties:
                               key:
                                 default: ca.crt
-                                description: The key with the certificates. ca.crt by default.
+                                description: The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -207,7 +212,9 @@ spec:
                             - name
                             type: object
                           claimName:
-                            description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                            description: >-
+                              The name of a PersistentVolumeClaim that has the backup in its root directory.
+                              Set either this field or url.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -236,9 +243,10 @@ spec:
                       verify:
                         default: true
                         description: >-
-                          True reads the whole backup afterwards, and executes every transaction again;
-                          in a schedule, as often as fullVerificationEvery says. False checks only hashes
-                          and certificates of the new blocks. True by default.
+                          With true, the Job reads the whole backup after writing it, and executes every
+                          transaction again. A schedule does that only as often as its
+                          fullVerificationEvery says. With false, the Job checks only the hashes and certificates of the new
+                          blocks. True by default.
                         type: boolean
                     required:
                     - to
@@ -246,8 +254,9 @@ spec:
                   fullVerificationEvery:
                     default: 7d
                     description: >-
-                      How often a backup with verify executes every transaction again, in m, h or d.
-                      The others read the new files and a share of the old ones. 7d by default.
+                      If backup.verify is true, how often a backup executes every transaction again,
+                      in m, h or d. The backups in between read only the new files and a share of the
+                      old files. 7d by default.
                     maxLength: 8
                     type: string
                     x-kubernetes-validations:
@@ -256,7 +265,10 @@ spec:
                   keep:
                     default:
                       count: 24
-                    description: Which LedgerBackups are kept. The newest completed one always is.
+                    description: >-
+                      Which of the schedule's LedgerBackup objects are kept. The newest completed
+                      backup is always kept. Deleting old objects frees no space, because a newer backup
+                      has all blocks of an older backup.
                     properties:
                       age:
                         description: How long a LedgerBackup is kept, in m, h or d, such as 30d. No limit by default.
@@ -273,7 +285,7 @@ spec:
                         type: integer
                     type: object
                   schedule:
-                    description: "When, as for a CronJob: minute, hour, day of the month, month and day of the week, such as \"17 * * * *\"; or @hourly, @daily, @weekly."
+                    description: "When backups are made, in the format of a CronJob: minute, hour, day of the month, month and day of the week, such as \"17 * * * *\". You can also write @hourly, @daily or @weekly."
                     maxLength: 128
                     minLength: 1
                     type: string
@@ -283,8 +295,8 @@ spec:
                   staleAfter:
                     default: 26h
                     description: >-
-                      The time without a completed backup after which the schedule is Stale, in m, h
-                      or d. 26h by default.
+                      If no backup completes for this long, the condition Ready gets the reason
+                      Stale. Give the time in m, h or d. 26h by default.
                     maxLength: 8
                     type: string
                     x-kubernetes-validations:
@@ -292,11 +304,13 @@ spec:
                       rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                   suspend:
                     default: false
-                    description: True makes no further backups. False by default.
+                    description: >-
+                      While this field is true, the schedule makes no further backups. False by
+                      default.
                     type: boolean
                   timeZone:
                     default: UTC
-                    description: The time zone of schedule, such as Europe/Berlin. UTC by default.
+                    description: The time zone of the field schedule, such as Europe/Berlin. UTC by default.
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -305,7 +319,11 @@ spec:
                 - schedule
                 type: object
               externalUrls:
-                description: "The URLs at which the shards are reached from outside, with {shard} for the name: https://{shard}.ledger.example. The votes for the links between shards contain them, so all organisations must give the same URLs. The URLs inside the Kubernetes cluster by default."
+                description: >-
+                  The URLs at which the shards are reached from outside. {shard} stands for a
+                  shard's name, as in https://{shard}.ledger.example. All organisations must give the
+                  same URLs, because the votes for the links between the shards contain them. The
+                  URLs inside the Kubernetes cluster by default.
                 items:
                   maxLength: 250
                   type: string
@@ -317,9 +335,10 @@ spec:
                   rule: self.all(u, u.matches('^https?://[^ @?#]+$') && u.contains('{shard}'))
               keyedShards:
                 description: >-
-                  Number of shards over which clients spread creations with an idempotency key.
-                  Raise it only while no such creation is under way. The first value of shards by
-                  default.
+                  The number of shards, from the first on, over which clients spread new assets
+                  that have an idempotency key. Raise the number only while no such creation is
+                  under way, because a retry could reach another shard and create a second asset. The
+                  first value of shards by default.
                 maximum: 64
                 minimum: 1
                 type: integer
@@ -337,8 +356,9 @@ spec:
                       type: integer
                     spec:
                       description: >-
-                        Fields of a BlockchainCluster's spec, which are merged over the template as
-                        they are. A list replaces that of the template.
+                        Fields of a BlockchainCluster's spec that are merged over the template for this
+                        shard. The operator adds no number of the shard to these values. A list replaces
+                        the template's whole list.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   required:
@@ -351,7 +371,7 @@ spec:
                 - shard
                 x-kubernetes-list-type: map
               shards:
-                description: "Number of shards: 1 to 64. It can grow, but not shrink."
+                description: "The number of shards: 1 to 64. You can raise the number, but not lower it."
                 maximum: 64
                 minimum: 1
                 type: integer
@@ -360,11 +380,15 @@ spec:
                   rule: self >= oldSelf
               template:
                 description: >-
-                  The spec of each shard's BlockchainCluster. Host names, prefixes and the like
-                  get the number of the shard, see docs/guides/shards.md.
+                  The spec of each shard's BlockchainCluster. The operator adds the shard's
+                  number to host names, prefixes and similar values. See
+                  docs/guides/shards.md#what-differs-between-shards.
                 properties:
                   admittedObservers:
-                    description: "Observers that run elsewhere, and that the validators of this object admit: at most 15. Each can read the whole ledger. Removing an entry revokes that observer. None by default."
+                    description: >-
+                      At most 15 observers that run elsewhere, and that the validators of this object
+                      admit. Each of these observers can read the whole ledger. Removing an entry
+                      revokes that observer's access. None by default.
                     items:
                       description: An observer that runs elsewhere.
                       properties:
@@ -376,7 +400,7 @@ spec:
                             default.
                           type: boolean
                         name:
-                          description: "Its name on the ledger: a DNS label of at most 63 characters."
+                          description: "The observer's name on the ledger: a DNS label of at most 63 characters."
                           maxLength: 63
                           type: string
                           x-kubernetes-validations:
@@ -410,19 +434,26 @@ spec:
                     default:
                       service:
                         type: ClusterIP
-                    description: "The client API: Service, access from outside, certificate."
+                    description: "The API that clients call: who may use it, its Service, its routes from outside, and its certificate."
                     properties:
                       access:
-                        description: "Whom validators and observers serve. Credentials: only callers with an API key or a token; a Job makes the first keys, in the Secret NAME-api-credentials. Open: all that networkPolicy.apiFrom admits. A ledger of an earlier operator keeps its policies, configuration and image until this is set. Credentials by default."
+                        description: >-
+                          Which callers the validators and observers serve. With Credentials, a caller
+                          needs an API key or a token, and a Job makes the first keys in the Secret
+                          NAME-api-credentials. With Open, every caller that networkPolicy.apiFrom admits is served.
+                          If the condition AccessDecided is False, you must set this field; see
+                          docs/guides/upgrade.md#say-who-may-connect. Credentials by default.
                         enum:
                         - Credentials
                         - Open
                         type: string
                       gateway:
-                        description: An HTTPRoute of the Gateway API, if that is installed. None by default.
+                        description: >-
+                          An HTTPRoute to the API, which needs Kubernetes' Gateway API. This field has
+                          nothing to do with Cairn's gateway in spec.gateway. None by default.
                         properties:
                           hostnames:
-                            description: Host names. Those of the Gateway by default.
+                            description: The host names of the HTTPRoute. Those of the Gateway by default.
                             items:
                               maxLength: 253
                               type: string
@@ -435,7 +466,7 @@ spec:
                                 self.all(h,
                                 h.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'))
                           name:
-                            description: The name of the Gateway.
+                            description: The name of the Gateway to which the HTTPRoute attaches.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -443,7 +474,7 @@ spec:
                             - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                               rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           namespace:
-                            description: Its namespace. This object's by default.
+                            description: The namespace of the Gateway. The namespace of this object by default.
                             maxLength: 63
                             type: string
                             x-kubernetes-validations:
@@ -454,8 +485,9 @@ spec:
                         type: object
                       hosts:
                         description: >-
-                          Host names that the API answers, besides those of its Services, pods, routes
-                          and certificate; "*" for all. None by default.
+                          Further host names that callers may use for the API. The names of its Services,
+                          pods, routes and certificate are always allowed. "*" allows all names. None by
+                          default.
                         items:
                           maxLength: 253
                           type: string
@@ -474,7 +506,7 @@ spec:
                             additionalProperties:
                               maxLength: 16384
                               type: string
-                            description: Annotations. None by default.
+                            description: Annotations of the Ingress. None by default.
                             maxProperties: 64
                             type: object
                             x-kubernetes-validations:
@@ -483,14 +515,16 @@ spec:
                                 operator
                               rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
                           className:
-                            description: IngressClass. The default class of the Kubernetes cluster by default.
+                            description: >-
+                              The name of the IngressClass. The default class of the Kubernetes cluster by
+                              default.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
                             - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                               rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           host:
-                            description: Host name, such as ledger.example.
+                            description: The host name of the Ingress, such as ledger.example.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -532,13 +566,17 @@ spec:
                         - name
                         type: object
                       plaintext:
-                        description: "Lets credentials travel in plain HTTP also where no NetworkPolicy of the operator confines them: for a network that something else encrypts. It applies to the gateway, links and sinks too. False by default."
+                        description: >-
+                          True lets credentials travel over plain HTTP even outside the operator's
+                          NetworkPolicies. Set it only if something else encrypts your network. The field also
+                          applies to the gateway, links and sinks. False by default.
                         type: boolean
                       publicClasses:
                         description: >-
-                          The ids of the classes whose assets callers without a credential may read, with
-                          their holders, amounts and metadata. Callers also need networkPolicy.apiFrom. A
-                          change restarts the nodes, one at a time. None by default.
+                          The ids of the classes whose assets are public. Callers without a credential
+                          may read those assets, with their holders, amounts and metadata, if
+                          networkPolicy.apiFrom lets them connect. A change restarts the validators and observers, one at
+                          a time. None by default.
                         items:
                           maxLength: 128
                           type: string
@@ -551,13 +589,15 @@ spec:
                       service:
                         default:
                           type: ClusterIP
-                        description: The Service of all validators that are ready.
+                        description: The Service of the API. It leads to all validators that are ready.
                         properties:
                           annotations:
                             additionalProperties:
                               maxLength: 16384
                               type: string
-                            description: Annotations, such as those for the cloud's load balancer. None by default.
+                            description: >-
+                              Annotations of the Service, such as those for a cloud's load balancer. None by
+                              default.
                             maxProperties: 64
                             type: object
                             x-kubernetes-validations:
@@ -566,20 +606,28 @@ spec:
                                 operator
                               rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
                           externalTrafficPolicy:
-                            description: Which nodes forward connections from outside.
+                            description: >-
+                              How a Service of the type NodePort or LoadBalancer forwards connections from
+                              outside. With Local, only Kubernetes nodes that run one of its pods forward them,
+                              and the pod sees the addresses of the clients. Cluster by default.
                             enum:
                             - Cluster
                             - Local
                             type: string
                           ipFamilyPolicy:
-                            description: The IP families of a Service.
+                            description: >-
+                              Whether the Service has IPv4 and IPv6 addresses, or only one kind. The value in
+                              api.service also applies to the ledger's other Services, unless they have their
+                              own value. That of Kubernetes by default.
                             enum:
                             - SingleStack
                             - PreferDualStack
                             - RequireDualStack
                             type: string
                           loadBalancerClass:
-                            description: The implementation of the load balancer. The platform's default by default.
+                            description: >-
+                              The loadBalancerClass of the Service, which chooses the implementation of the
+                              load balancer. The platform's own by default.
                             maxLength: 253
                             type: string
                           loadBalancerSourceRanges:
@@ -592,7 +640,7 @@ spec:
                             x-kubernetes-list-type: set
                           type:
                             default: ClusterIP
-                            description: ClusterIP, NodePort or LoadBalancer. ClusterIP by default.
+                            description: The type of the Service. ClusterIP by default.
                             enum:
                             - ClusterIP
                             - NodePort
@@ -604,8 +652,8 @@ spec:
                         properties:
                           caBundle:
                             description: >-
-                              The certificate authorities that clients and a Gateway verify the certificate
-                              with, in PEM. The public ones by default.
+                              The certificate authorities, in PEM, with which clients and a Gateway verify
+                              the API's certificate. The public authorities by default.
                             maxLength: 32768
                             type: string
                             x-kubernetes-validations:
@@ -613,9 +661,9 @@ spec:
                               rule: self.contains('-----BEGIN CERTIFICATE-----') && !self.contains('PRIVATE KEY')
                           dnsNames:
                             description: >-
-                              The names in the certificate. By default those of the Service, of the Ingress
-                              and of the Gateway. ACME issuers, such as Let's Encrypt, sign only names that the
-                              internet can reach.
+                              The host names in the certificate. By default these are the names of the
+                              Service, of the Ingress and of the HTTPRoute. ACME issuers, such as Let's Encrypt, sign
+                              only names that the internet can reach.
                             items:
                               maxLength: 253
                               type: string
@@ -632,7 +680,7 @@ spec:
                             properties:
                               kind:
                                 default: Issuer
-                                description: Issuer or ClusterIssuer. Issuer by default.
+                                description: The kind of the issuer. Issuer by default.
                                 enum:
                                 - Issuer
                                 - ClusterIssuer
@@ -649,7 +697,9 @@ spec:
                             - name
                             type: object
                           secretName:
-                            description: A Secret of type kubernetes.io/tls. Changes are loaded without a restart.
+                            description: >-
+                              A Secret of type kubernetes.io/tls with the certificate. The nodes load a
+                              changed certificate without a restart. Set either this field or issuerRef.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -669,7 +719,11 @@ spec:
                     properties:
                       antiAffinity:
                         default: Preferred
-                        description: "Whether two validators may share a node (or a zone, if topologyKey names one): Preferred (only if there is no other place), Required (never) or None (yes). Preferred by default."
+                        description: >-
+                          Whether validators are kept on different Kubernetes nodes, or in different
+                          zones if topologyKey names the label of zones. With Preferred, two validators share a
+                          place only if there is no other place. With Required, they never do. With None,
+                          they are not kept apart. Preferred by default.
                         enum:
                         - Preferred
                         - Required
@@ -678,10 +732,11 @@ spec:
                       podDisruptionBudget:
                         default: Auto
                         description: >-
-                          Auto allows an eviction only if more than 2/3 of the voting power still votes
-                          afterwards. InTurns also keeps it apart from the evictions of other organisations
-                          at all times, for which the operator has to run. Disabled creates no
-                          PodDisruptionBudget. Auto by default.
+                          When Kubernetes may evict a validator. Auto allows an eviction only if more
+                          than 2/3 of the voting power still votes afterwards. InTurns also makes every
+                          eviction wait for this organisation's turn, so that two organisations never evict at
+                          the same time. With InTurns, an eviction needs a running operator. Disabled creates
+                          no PodDisruptionBudget. Auto by default.
                         enum:
                         - Auto
                         - InTurns
@@ -690,8 +745,8 @@ spec:
                       topologyKey:
                         default: kubernetes.io/hostname
                         description: >-
-                          A label of nodes, such as topology.kubernetes.io/zone. kubernetes.io/hostname
-                          by default.
+                          The label of Kubernetes nodes by which antiAffinity tells places apart, such as
+                          topology.kubernetes.io/zone. kubernetes.io/hostname by default.
                         maxLength: 317
                         minLength: 1
                         type: string
@@ -703,8 +758,9 @@ spec:
                             self.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$')
                       topologySpreadConstraints:
                         description: >-
-                          Further constraints for the placement of validators. PDs, stores and gateways
-                          each follow them among themselves. None by default.
+                          Further constraints for the placement of the validators. The same constraints
+                          also spread TiKV's PDs, TiKV's stores and the gateway's pods, each group by
+                          itself. None by default.
                         items:
                           description: >-
                             TopologySpreadConstraint specifies how to spread matching pods among the given
@@ -836,15 +892,15 @@ spec:
                   bootstrap:
                     default: {}
                     description: >-
-                      How the genesis is created. By default the operator collects the public keys of
-                      the validators, and publishes the genesis document. Cannot be changed, but a
-                      finished restore can be removed.
+                      How the chain begins. By default the operator collects the public keys of the
+                      validators, and publishes the genesis document. This field cannot be changed,
+                      except that you can remove a restore that has finished.
                     properties:
                       genesisRef:
                         description: >-
-                          A ConfigMap with the genesis document that the federation agreed on. Until it
-                          exists, status.members shows the public keys of the validators. Without this
-                          field, the operator creates the document.
+                          A ConfigMap with the genesis document that the federation has agreed on. While
+                          that ConfigMap does not exist, status.members shows the validators' public keys,
+                          which the document needs. Without this field, the operator creates the document.
                         properties:
                           key:
                             default: genesis.json
@@ -868,23 +924,25 @@ spec:
                         type: object
                       restore:
                         description: >-
-                          A backup that the validators begin with, after all volumes of the ledger were
-                          lost. Each validator needs its earlier member key, in the Secret that it had or in
-                          memberKeySecret. It can be removed once status.restored is true. None by default.
+                          A backup from which the validators restore the ledger, after all its volumes
+                          were lost. Each validator needs its earlier member key, either in the same Secret
+                          as before or in memberKeySecret. You can remove this field once status.restored is
+                          true. None by default.
                         properties:
                           from:
                             description: >-
-                              Where the backup is. Only the first validator mounts a claim, and the others
-                              copy from it.
+                              Where the backup is. If it is on a claim, only the first validator mounts that
+                              claim, and the other validators copy the blocks from the first.
                             properties:
                               caConfigMap:
                                 description: >-
-                                  The certificate authority of the server or the proxy, which is trusted beside
-                                  the public ones. None by default.
+                                  A ConfigMap with the certificate authority of the bucket's server or of the
+                                  proxy. That authority is trusted in addition to the public authorities. None by
+                                  default.
                                 properties:
                                   key:
                                     default: ca.crt
-                                    description: The key with the certificates. ca.crt by default.
+                                    description: The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -903,7 +961,9 @@ spec:
                                 - name
                                 type: object
                               claimName:
-                                description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                                description: >-
+                                  The name of a PersistentVolumeClaim that has the backup in its root directory.
+                                  Set either this field or url.
                                 maxLength: 253
                                 type: string
                                 x-kubernetes-validations:
@@ -931,21 +991,21 @@ spec:
                               rule: has(self.url) != has(self.claimName)
                           serviceAccountName:
                             description: >-
-                              The ServiceAccount of the validators' pods until the chain is restored, for the
-                              workload identity of a cloud. Their own by default.
+                              The ServiceAccount that the validators' pods use until the chain is restored,
+                              for the workload identity of a cloud. The validators' own accounts by default.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
                             - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                               rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           toHeight:
-                            description: The last block to restore. All by default.
+                            description: The height of the last block to restore. All blocks by default.
                             minimum: 1
                             type: integer
                           toTime:
                             description: >-
-                              Restores the blocks up to this time, such as 2026-12-20T18:00:00Z. All by
-                              default.
+                              Restores only the blocks up to this time, such as 2026-12-20T18:00:00Z. All
+                              blocks by default.
                             format: date-time
                             maxLength: 1024
                             type: string
@@ -965,10 +1025,10 @@ spec:
                         !has(self.genesisRef))
                   chain:
                     default: {}
-                    description: The chain. Its name is the name of this object by default.
+                    description: The name, the id and the protocol of the chain.
                     properties:
                       chainId:
-                        description: "The chain id that the genesis document must have: 64 hexadecimal digits. Any by default. Cannot be changed once it is set or there is a genesis."
+                        description: "The chain id that the genesis document must have: 64 hexadecimal digits. This field cannot be changed once it is set, or once the ledger has a genesis. Any by default."
                         maxLength: 64
                         type: string
                         x-kubernetes-validations:
@@ -976,17 +1036,17 @@ spec:
                           rule: self.matches('^[0-9a-f]{64}$')
                       name:
                         description: >-
-                          Its name in the genesis document. The name of this object by default. Cannot be
-                          changed.
+                          The chain's name in the genesis document. It cannot be changed. The name of
+                          this object by default.
                         maxLength: 63
                         minLength: 1
                         type: string
                       protocol:
                         description: >-
-                          Approves an upgrade of the chain's rules to this version. Without a value the
-                          protocol stays as it is, and a chain never returns to an earlier one. A new chain
-                          has 7, and a lower number is refused for it. Before 6, the operator holds a
-                          change of the image.
+                          Approves an upgrade of the chain to this protocol, which is the version of the
+                          ledger's rules. Without this field, the chain keeps its protocol. A chain never
+                          returns to an earlier protocol. A new chain has protocol 7, and the operator
+                          refuses a lower number for it. See docs/guides/upgrade.md#upgrade-the-protocol.
                         maximum: 7
                         minimum: 1
                         type: integer
@@ -1001,8 +1061,9 @@ spec:
                       maxLength: 16384
                       type: string
                     description: >-
-                      Annotations of all objects of this cluster. They are applied like commonLabels.
-                      None by default.
+                      Annotations for all objects that the operator makes for this ledger. The pods
+                      get the annotations too, so a change restarts the validators, one at a time. None
+                      by default.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -1014,7 +1075,10 @@ spec:
                     additionalProperties:
                       maxLength: 63
                       type: string
-                    description: "Labels of all objects of this cluster, except for backups. Its pods have them too: a change restarts the validators, one at a time. None by default."
+                    description: >-
+                      Labels for all objects that the operator makes for this ledger, except for
+                      backups. The pods get the labels too, so a change restarts the validators, one at a
+                      time. None by default.
                     maxProperties: 32
                     type: object
                     x-kubernetes-validations:
@@ -1023,7 +1087,7 @@ spec:
                         operator
                       rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
                   config:
-                    description: "Further fields of the validators' `cairn.toml`, see docs/reference/configuration.md: `{\"mempool\": {\"transactions\": 20000}}`. Fields that the operator writes cannot be set here."
+                    description: "Further settings for the validators' `cairn.toml`, such as `{\"mempool\": {\"transactions\": 20000}}`. You cannot set what the operator writes itself. See docs/reference/configuration.md."
                     properties:
                       api:
                         properties:
@@ -1134,23 +1198,23 @@ spec:
                       adminDomain:
                         default: self
                         description: >-
-                          The organisation that runs this Kubernetes cluster, for status.trust. "self" by
-                          default.
+                          The name of the organisation that runs this Kubernetes cluster. status.trust
+                          adds up the voting power by these names. self by default.
                         maxLength: 253
                         minLength: 1
                         type: string
                       members:
-                        description: "The validators of other organisations, each with a unique name: at most 127. Deleting an entry is a vote to remove it, but a missing list removes nobody. None by default."
+                        description: "The validators of other organisations: at most 127, each with a unique name. Deleting an entry is a vote to remove that validator, so an empty list is a vote to remove them all. If the whole field is missing, nobody is removed. None by default."
                         items:
                           description: A validator that another organisation runs.
                           properties:
                             adminDomain:
-                              description: The organisation that runs it.
+                              description: The name of the organisation that runs the validator.
                               maxLength: 253
                               minLength: 1
                               type: string
                             consensusKey:
-                              description: Its public consensus key, in base58 or as an address.
+                              description: The validator's public consensus key, in base58 or as an address.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -1161,8 +1225,8 @@ spec:
                                   self.matches('^([1-9A-HJ-NP-Za-km-z]{43,44}|cairn1[a-z0-9]{58}|CAIRN1[A-Z0-9]{58})$')
                             endpoint:
                               description: >-
-                                Address of its mesh port as host:port, such as bob.example:9987. A change needs
-                                no election.
+                                The host:port of the validator's mesh port, such as bob.example:9987. A change
+                                needs no election.
                               maxLength: 261
                               type: string
                               x-kubernetes-validations:
@@ -1172,7 +1236,7 @@ spec:
                                 rule: >-
                                   self.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
                             memberKey:
-                              description: Its member's public key, in base58 or as an address.
+                              description: The validator's public member key, in base58 or as an address.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -1182,7 +1246,7 @@ spec:
                                 rule: >-
                                   self.matches('^([1-9A-HJ-NP-Za-km-z]{43,44}|cairn1[a-z0-9]{58}|CAIRN1[A-Z0-9]{58})$')
                             name:
-                              description: "Its name in the federation: a DNS label of at most 63 characters."
+                              description: "The validator's name in the federation: a DNS label of at most 63 characters."
                               maxLength: 63
                               type: string
                               x-kubernetes-validations:
@@ -1192,7 +1256,7 @@ spec:
                                 rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             power:
                               default: 1
-                              description: Its voting power, at least 1. 1 by default.
+                              description: The validator's voting power, at least 1. 1 by default.
                               maximum: 4294967295
                               minimum: 1
                               type: integer
@@ -1220,8 +1284,9 @@ spec:
                     type: object
                   fencedValidators:
                     description: >-
-                      Names of validators whose pods are stopped at once, even if the quorum is lost.
-                      Their volumes are kept, unless their claims are being deleted. None by default.
+                      The names of validators to stop. The operator stops their pods at once, even if
+                      the ledger loses its quorum. Their volumes stay, unless their claims are being
+                      deleted. None by default.
                     items:
                       maxLength: 20
                       type: string
@@ -1234,10 +1299,10 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   image:
                     default: {}
-                    description: The validators' image.
+                    description: The validators' image. Fields that you leave out come from status.defaultImage.
                     properties:
                       digest:
-                        description: "Digest: sha256: and 64 hexadecimal digits."
+                        description: "The image's digest: the prefix sha256: and 64 hexadecimal digits."
                         maxLength: 71
                         type: string
                         x-kubernetes-validations:
@@ -1262,7 +1327,7 @@ spec:
                         - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                           rule: self.all(n, n.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'))
                       repository:
-                        description: Registry and name, such as registry.example/cairn.
+                        description: The image's registry and name, such as registry.example/cairn.
                         maxLength: 255
                         type: string
                         x-kubernetes-validations:
@@ -1272,7 +1337,7 @@ spec:
                           rule: >-
                             self.matches('^([A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?(:[0-9]{1,5})?/)?[a-z0-9]([-a-z0-9._/]*[a-z0-9])?$')
                       tag:
-                        description: Tag. If there is a digest, container runtimes ignore it.
+                        description: The image's tag. If digest is set too, container runtimes ignore the tag.
                         maxLength: 128
                         type: string
                         x-kubernetes-validations:
@@ -1283,13 +1348,13 @@ spec:
                     type: object
                   links:
                     description: >-
-                      Links to other ledgers, over which assets move; see docs/guides/shards.md. They
-                      need protocol 3. None by default.
+                      Links to other ledgers, over which assets can move. See docs/guides/links.md.
+                      None by default.
                     properties:
                       caBundle:
                         description: >-
-                          The certificate authorities of the other ledgers' APIs, in PEM. The public ones
-                          by default.
+                          The certificate authorities of the other ledgers' APIs, in PEM. The public
+                          authorities by default.
                         maxLength: 32768
                         type: string
                         x-kubernetes-validations:
@@ -1297,15 +1362,16 @@ spec:
                           rule: self.contains('-----BEGIN CERTIFICATE-----') && !self.contains('PRIVATE KEY')
                       keysSecretName:
                         description: >-
-                          A Secret with API keys of the other ledgers, each with the right to read.
-                          Another name restarts the validators, one at a time. None by default.
+                          The name of a Secret with API keys for the other ledgers. Each key needs the
+                          right to read. If you name another Secret, the validators restart, one at a time.
+                          None by default.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
                         - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                           rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       ledgers:
-                        description: "The links that the validators vote for, each with a unique name: at most 64. A change restarts no validator. Removing an entry closes no link. None by default."
+                        description: "The links that the validators vote for: at most 64, each with a unique name. A change restarts no validator. Removing an entry does not close the link. None by default."
                         items:
                           description: >-
                             A link. All organisations need the same values, except for connect, cluster and
@@ -1313,8 +1379,9 @@ spec:
                           properties:
                             apiKey:
                               description: >-
-                                The key in the Secret keysSecretName that holds the API key; for several URLs,
-                                entries URL=KEY. None by default.
+                                Which entry of the Secret links.keysSecretName holds the API key for the other
+                                ledger. For several URLs, that entry can have a list of the form URL=KEY,URL=KEY.
+                                None by default.
                               maxLength: 253
                               type: string
                               x-kubernetes-validations:
@@ -1342,8 +1409,9 @@ spec:
                               type: boolean
                             cluster:
                               description: >-
-                                The BlockchainCluster of the other ledger, if it is in this namespace. Its
-                                validators may use this API whatever networkPolicy.apiFrom says. None by default.
+                                The name of the other ledger's BlockchainCluster, if it is in this namespace.
+                                The other ledger's validators may then connect to this ledger's API, whatever
+                                networkPolicy.apiFrom says. None by default.
                               maxLength: 30
                               type: string
                               x-kubernetes-validations:
@@ -1351,8 +1419,8 @@ spec:
                                 rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                             connect:
                               description: >-
-                                The URLs at which the validators of this object reach the other ledger, if they
-                                differ from the field urls. The field urls by default.
+                                The URLs at which the validators of this object reach the other ledger, if
+                                these differ from the URLs that all members have agreed on. The field urls by default.
                               items:
                                 maxLength: 256
                                 type: string
@@ -1365,7 +1433,7 @@ spec:
                                   "https://ledger.example"
                                 rule: self.all(u, u.matches('^https?://[^ @?#]+$'))
                             name:
-                              description: "Its name on this ledger: a DNS label of at most 63 characters."
+                              description: "The link's name on this ledger: a DNS label of at most 63 characters."
                               maxLength: 63
                               type: string
                               x-kubernetes-validations:
@@ -1373,8 +1441,8 @@ spec:
                                 rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             recoveries:
                               description: >-
-                                Heights of the recoveries that the other ledger had before the link is made.
-                                None by default.
+                                The heights of the recoveries that the other ledger has had before the link is
+                                made. On Kubernetes, that ledger shows them in status.recoveries. None by default.
                               items:
                                 minimum: 0
                                 type: integer
@@ -1418,14 +1486,20 @@ spec:
                         has(self.keysSecretName) || !has(self.ledgers) || self.ledgers.all(l,
                         !has(l.apiKey))
                   logWait:
-                    description: "How long a proposer waits for the log to order a batch: 1ms to 500ms; see docs/guides/tikv.md#when-tikv-orders. A change restarts the validators, one at a time. 50ms by default."
+                    description: "How long a proposer waits for the log to order a batch of transactions: 1ms to 500ms. A change restarts the validators, one at a time. See docs/guides/tikv.md#when-tikv-orders. 50ms by default."
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
                     - message: must be 1ms to 500ms, for example "200ms"
                       rule: self.matches('^([1-9][0-9]?|[1-4][0-9]{2}|500)ms$')
                   memberKeys:
-                    description: "Where a new validator without memberKeySecret keeps its member key: Secrets, or Volumes, with which no backup can continue the chain. A Job makes the Secret LEDGER-VALIDATOR-member-key unless it exists. A change affects no validator that exists. A ledger of an earlier operator keeps its place, see status.defaultMemberKeys. Secrets by default."
+                    description: >-
+                      Where a new validator keeps its member key, if it has no memberKeySecret. With
+                      Secrets, the key is in the Secret LEDGER-VALIDATOR-member-key, which a Job makes
+                      unless it exists. With Volumes, the key is only on the validator's volume, so no
+                      backup can continue the chain after the loss of all volumes. A change does not
+                      affect existing validators. status.defaultMemberKeys shows the value that applies
+                      without this field. Secrets by default.
                     enum:
                     - Volumes
                     - Secrets
@@ -1434,7 +1508,9 @@ spec:
                     default:
                       podMonitor: false
                       rules: false
-                    description: Objects for the Prometheus operator, if it is installed.
+                    description: >-
+                      Objects for Prometheus and Grafana. The PodMonitor and the PrometheusRule need
+                      the Prometheus operator.
                     properties:
                       dashboards:
                         description: "Creates a ConfigMap with the ledger's dashboard and the label grafana_dashboard: \"1\", for Grafana's sidecar. False by default."
@@ -1444,8 +1520,8 @@ spec:
                           maxLength: 63
                           type: string
                         description: >-
-                          Labels of these objects, by which some Prometheus installations select them.
-                          None by default.
+                          Labels for the objects that the field monitoring creates. Some Prometheus
+                          installations select objects by such labels. None by default.
                         maxProperties: 32
                         type: object
                         x-kubernetes-validations:
@@ -1455,11 +1531,13 @@ spec:
                           rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
                       podMonitor:
                         default: false
-                        description: Creates a PodMonitor. False by default.
+                        description: >-
+                          Creates a PodMonitor, so that Prometheus scrapes the ledger's metrics. False by
+                          default.
                         type: boolean
                       rules:
                         default: false
-                        description: Creates a PrometheusRule. False by default.
+                        description: Creates a PrometheusRule with the ledger's alerts. False by default.
                         type: boolean
                     type: object
                   networkPolicy:
@@ -1469,8 +1547,8 @@ spec:
                     properties:
                       apiFrom:
                         description: >-
-                          Who may use the API, as NetworkPolicyPeers. The pods of this namespace by
-                          default.
+                          Who may connect to the API, as NetworkPolicyPeers. The pods of this namespace
+                          by default.
                         items:
                           description: >-
                             NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain
@@ -1618,14 +1696,15 @@ spec:
                       enabled:
                         default: true
                         description: >-
-                          Denies all connections except those of peers, the API, metrics and the
-                          operator. True by default.
+                          Whether the operator makes NetworkPolicies. They deny all connections except
+                          those of peers, of the API's callers, of scrapers of metrics, and of the operator.
+                          True by default.
                         type: boolean
                       metricsFrom:
                         description: >-
-                          Who may read metrics on the admin port, as NetworkPolicyPeers. By default the
-                          operator, and with monitoring.podMonitor a Prometheus in this namespace or in a
-                          usual one, such as monitoring.
+                          Who may read metrics on the admin port, as NetworkPolicyPeers. The operator
+                          always may. If this list is empty and monitoring.podMonitor is true, so may a
+                          Prometheus in this namespace, or in a usual namespace such as monitoring.
                         items:
                           description: >-
                             NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain
@@ -1775,16 +1854,16 @@ spec:
                     additionalProperties:
                       maxLength: 63
                       type: string
-                    description: Labels that a validator's node must have. None by default.
+                    description: Labels that the Kubernetes node of a validator must have. None by default.
                     maxProperties: 32
                     type: object
                   observers:
                     description: >-
-                      Nodes that follow and verify the chain without a vote, serve reads, and feed
-                      sinks; see docs/guides/observers.md. They need protocol 3. None by default.
+                      Observers are nodes that follow and verify the chain without a vote. They serve
+                      reads, and feed sinks. See docs/guides/observers.md. None by default.
                     properties:
                       config:
-                        description: "Further fields of the observers' `cairn.toml`: `{\"observer\": {\"max_staleness_ms\": 5000}}`. They are merged over the fields accounts, api, log and traces of spec.config."
+                        description: "Further settings for the observers' `cairn.toml`, such as `{\"observer\": {\"max_staleness_ms\": 5000}}`. Observers also take the sections accounts, api, log and traces from spec.config, and this field is merged over those."
                         properties:
                           api:
                             properties:
@@ -1891,9 +1970,9 @@ spec:
                           rule: "!has(self.tikv) || (!has(self.tikv.pd) && !has(self.tikv.prefix) && !has(self.tikv.keyspace) && !has(self.tikv.tls) && !has(self.tikv.cache_mib))"
                       egressPorts:
                         description: >-
-                          Further TCP ports that the NetworkPolicy lets observers connect to. It always
-                          allows 9987 and the ports of the addresses in this spec, and with a sink for
-                          PostgreSQL also 5432 and 6432. None by default.
+                          Further TCP ports to which the NetworkPolicy lets the observers connect. The
+                          policy always allows port 9987, and the ports of the addresses in this spec. With a
+                          sink for PostgreSQL, it also allows 5432 and 6432. None by default.
                         items:
                           maximum: 65535
                           minimum: 1
@@ -1904,14 +1983,15 @@ spec:
                       forwardWrites:
                         default: false
                         description: >-
-                          Whether the observers pass transactions on to validators. A change restarts the
-                          validators of this object, one at a time, because they have to allow it. False
-                          by default.
+                          Whether the observers pass transactions on to the validators. The validators
+                          have to allow that, so a change restarts the validators of this object, one at a
+                          time. False by default.
                         type: boolean
                       keySecret:
                         description: >-
                           A Secret with the private key that all replicas share, as "cairn key new"
-                          writes it. The validators of this object admit it by themselves. It is required.
+                          writes it. This field is required. The validators of this object admit the key without
+                          an entry in admittedObservers.
                         properties:
                           key:
                             description: The key in the Secret.
@@ -1937,18 +2017,21 @@ spec:
                         additionalProperties:
                           maxLength: 63
                           type: string
-                        description: Labels that an observer's node must have. spec.nodeSelector by default.
+                        description: >-
+                          Labels that the Kubernetes node of an observer must have. spec.nodeSelector by
+                          default.
                         maxProperties: 32
                         type: object
                       peers:
                         description: >-
-                          Validators to fetch blocks from, besides those of spec.validators and
-                          spec.federation.members. An object without validators needs at least one. None by default.
+                          Further validators from which the observers fetch blocks, besides those of
+                          spec.validators and spec.federation.members. If this object runs no validators, the
+                          list needs at least one entry. None by default.
                         items:
                           description: A validator that observers connect to.
                           properties:
                             endpoint:
-                              description: Address of its mesh port as host:port, such as bob.example:9987.
+                              description: The host:port of the validator's mesh port, such as bob.example:9987.
                               maxLength: 261
                               type: string
                               x-kubernetes-validations:
@@ -1958,7 +2041,7 @@ spec:
                                 rule: >-
                                   self.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
                             name:
-                              description: Its name in the federation.
+                              description: The validator's name in the federation.
                               maxLength: 63
                               type: string
                               x-kubernetes-validations:
@@ -1977,8 +2060,8 @@ spec:
                         x-kubernetes-list-type: map
                       podOverrides:
                         description: >-
-                          A PodTemplateSpec that is merged over the operator's. spec.podOverrides by
-                          default.
+                          A PodTemplateSpec that is merged over the operator's template for the
+                          observers' pods. spec.podOverrides by default.
                         properties:
                           metadata:
                             properties:
@@ -2059,14 +2142,14 @@ spec:
                           rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
                       replicas:
                         default: 1
-                        description: "Number of pods: 0 to 32. kubectl scale and a HorizontalPodAutoscaler set it. 1 by default."
+                        description: "The number of observers: 0 to 32. kubectl scale and a HorizontalPodAutoscaler set this field. 1 by default."
                         maximum: 32
                         minimum: 0
                         type: integer
                       resources:
                         description: >-
-                          CPU and memory of each replica. By default spec.resources, or else requests of
-                          100m and 384Mi.
+                          CPU and memory of each replica. By default spec.resources applies. If that is
+                          missing too, a replica requests 100m of CPU and 384Mi of memory.
                         properties:
                           limits:
                             additionalProperties:
@@ -2084,19 +2167,25 @@ spec:
                             type: object
                         type: object
                       restore:
-                        description: "A backup from which each replica fills an empty volume. If the validators prune, set this field or observers.retention: otherwise a new replica gets no history, and does not become ready. None by default."
+                        description: >-
+                          A backup from which each replica fills its empty volume. If the validators
+                          prune, set this field or observers.retention. Otherwise a new replica cannot get the
+                          old blocks, and does not become ready. None by default.
                         properties:
                           from:
-                            description: The bucket with the backup. A port other than 443 has to be in egressPorts.
+                            description: >-
+                              The bucket with the backup. If the bucket has a port other than 443, add that
+                              port to observers.egressPorts.
                             properties:
                               caConfigMap:
                                 description: >-
-                                  The certificate authority of the server or the proxy, which is trusted beside
-                                  the public ones. None by default.
+                                  A ConfigMap with the certificate authority of the bucket's server or of the
+                                  proxy. That authority is trusted in addition to the public authorities. None by
+                                  default.
                                 properties:
                                   key:
                                     default: ca.crt
-                                    description: The key with the certificates. ca.crt by default.
+                                    description: The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2115,7 +2204,9 @@ spec:
                                 - name
                                 type: object
                               claimName:
-                                description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                                description: >-
+                                  The name of a PersistentVolumeClaim that has the backup in its root directory.
+                                  Set either this field or url.
                                 maxLength: 253
                                 type: string
                                 x-kubernetes-validations:
@@ -2144,7 +2235,7 @@ spec:
                           serviceAccountName:
                             description: >-
                               The ServiceAccount of the observers' pods, for the workload identity of a
-                              cloud. Their own by default.
+                              cloud. The observers' own account by default.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -2158,11 +2249,13 @@ spec:
                           rule: has(self.from.url)
                       retention:
                         description: >-
-                          Lets the observers drop old blocks, and read them from the backup. Its field
-                          history must be Backup. They keep all blocks by default.
+                          Lets the observers drop old blocks, and read those blocks from the backup.
+                          observers.retention.history must be Backup. They keep all blocks by default.
                         properties:
                           age:
-                            description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
+                            description: >-
+                              Blocks that are older than this may be dropped. Give the age in m, h or d, such
+                              as 30d. No limit by default.
                             maxLength: 8
                             type: string
                             x-kubernetes-validations:
@@ -2170,17 +2263,18 @@ spec:
                               rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                           backup:
                             description: >-
-                              The bucket from which dropped blocks are read, if history is Backup. A
-                              LedgerBackupSchedule of this ledger must write to it.
+                              The bucket from which a node reads dropped blocks, if the field history is
+                              Backup. A LedgerBackupSchedule of this ledger must write to that bucket.
                             properties:
                               caConfigMap:
                                 description: >-
-                                  The certificate authority of the server or the proxy, which is trusted beside
-                                  the public ones. None by default.
+                                  A ConfigMap with the certificate authority of the bucket's server or of the
+                                  proxy. That authority is trusted in addition to the public authorities. None by
+                                  default.
                                 properties:
                                   key:
                                     default: ca.crt
-                                    description: The key with the certificates. ca.crt by default.
+                                    description: The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
                                     maxLength: 253
                                     minLength: 1
                                     type: string
@@ -2199,7 +2293,9 @@ spec:
                                 - name
                                 type: object
                               claimName:
-                                description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                                description: >-
+                                  The name of a PersistentVolumeClaim that has the backup in its root directory.
+                                  Set either this field or url.
                                 maxLength: 253
                                 type: string
                                 x-kubernetes-validations:
@@ -2227,8 +2323,8 @@ spec:
                               rule: has(self.url) != has(self.claimName)
                           egressPorts:
                             description: >-
-                              TCP ports of the bucket and of the source of its credentials, which the
-                              NetworkPolicy opens in addition to 443. None by default.
+                              Further TCP ports that the NetworkPolicy opens for the bucket, and for the
+                              service that issues its credentials. Port 443 is always open. None by default.
                             items:
                               maximum: 65535
                               minimum: 1
@@ -2238,8 +2334,8 @@ spec:
                             x-kubernetes-list-type: set
                           except:
                             description: >-
-                              Names of validators that keep all blocks and their indexes. Not for observers.
-                              None by default.
+                              The names of validators that keep all blocks and their indexes. You cannot set
+                              this field for observers. None by default.
                             items:
                               maxLength: 20
                               type: string
@@ -2247,7 +2343,11 @@ spec:
                             type: array
                             x-kubernetes-list-type: set
                           history:
-                            description: Where a node finds the blocks that it has dropped.
+                            description: >-
+                              Where a node finds the blocks that it has dropped. With None, a request that
+                              needs those blocks fails. With Backup, the node reads them from the bucket in the
+                              field backup, keeps all indexes, and answers like a node that has all blocks. None
+                              by default.
                             enum:
                             - None
                             - Backup
@@ -2255,8 +2355,8 @@ spec:
                           serviceAccountName:
                             description: >-
                               The ServiceAccount of the pods that read the bucket, for the workload identity
-                              of a cloud. A restore and a memberKeySigner in these pods then use it too. Their
-                              own by default.
+                              of a cloud. A restore and a memberKeySigner in these pods then use that account
+                              too. The pods' own accounts by default.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -2264,8 +2364,8 @@ spec:
                               rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           size:
                             description: >-
-                              The size of the blocks that are kept, in Mi, Gi or Ti, such as 20Gi. No limit
-                              by default.
+                              The oldest blocks may be dropped while all blocks together are larger than
+                              this. Give the size in Mi, Gi or Ti, such as 20Gi. No limit by default.
                             maxLength: 8
                             type: string
                             x-kubernetes-validations:
@@ -2284,13 +2384,17 @@ spec:
                       service:
                         default:
                           type: ClusterIP
-                        description: The Service of the observers that are current.
+                        description: >-
+                          The observers' Service. It leads only to replicas that are up to date with the
+                          chain.
                         properties:
                           annotations:
                             additionalProperties:
                               maxLength: 16384
                               type: string
-                            description: Annotations, such as those for the cloud's load balancer. None by default.
+                            description: >-
+                              Annotations of the Service, such as those for a cloud's load balancer. None by
+                              default.
                             maxProperties: 64
                             type: object
                             x-kubernetes-validations:
@@ -2299,20 +2403,28 @@ spec:
                                 operator
                               rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
                           externalTrafficPolicy:
-                            description: Which nodes forward connections from outside.
+                            description: >-
+                              How a Service of the type NodePort or LoadBalancer forwards connections from
+                              outside. With Local, only Kubernetes nodes that run one of its pods forward them,
+                              and the pod sees the addresses of the clients. Cluster by default.
                             enum:
                             - Cluster
                             - Local
                             type: string
                           ipFamilyPolicy:
-                            description: The IP families of a Service.
+                            description: >-
+                              Whether the Service has IPv4 and IPv6 addresses, or only one kind. The value in
+                              api.service also applies to the ledger's other Services, unless they have their
+                              own value. That of Kubernetes by default.
                             enum:
                             - SingleStack
                             - PreferDualStack
                             - RequireDualStack
                             type: string
                           loadBalancerClass:
-                            description: The implementation of the load balancer. The platform's default by default.
+                            description: >-
+                              The loadBalancerClass of the Service, which chooses the implementation of the
+                              load balancer. The platform's own by default.
                             maxLength: 253
                             type: string
                           loadBalancerSourceRanges:
@@ -2325,7 +2437,7 @@ spec:
                             x-kubernetes-list-type: set
                           type:
                             default: ClusterIP
-                            description: ClusterIP, NodePort or LoadBalancer. ClusterIP by default.
+                            description: The type of the Service. ClusterIP by default.
                             enum:
                             - ClusterIP
                             - NodePort
@@ -2334,7 +2446,9 @@ spec:
                         type: object
                       sinks:
                         default: {}
-                        description: Where the first replica copies the ledger to. Nowhere by default.
+                        description: >-
+                          The databases, webhooks and streams to which the first replica copies the
+                          ledger. None by default.
                         properties:
                           nats:
                             description: "Streams of NATS JetStream that get events, each with a unique name: at most 8. None by default."
@@ -2343,8 +2457,8 @@ spec:
                               properties:
                                 caSecret:
                                   description: >-
-                                    A Secret with the servers' certificate authorities, in PEM. The public ones by
-                                    default.
+                                    A Secret with the servers' certificate authorities, in PEM. The public
+                                    authorities by default.
                                   properties:
                                     key:
                                       description: The key in the Secret.
@@ -2393,7 +2507,7 @@ spec:
                                   description: Which events are published. Those of all committed transactions by default.
                                   properties:
                                     assetId:
-                                      description: Ids of assets. All by default.
+                                      description: Selects only the events of the assets with these ids. All by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2401,7 +2515,7 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     class:
-                                      description: Classes of assets. All by default.
+                                      description: Selects only the events of assets of these classes. All by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2410,12 +2524,14 @@ spec:
                                       x-kubernetes-list-type: atomic
                                     digestInterval:
                                       description: >-
-                                        The interval of events with a digest, such as 1h. It needs protocol 4. None by
-                                        default.
+                                        Also sends an event with a digest of the chain once in each such interval, such
+                                        as 1h. None by default.
                                       maxLength: 1024
                                       type: string
                                     events:
-                                      description: Kinds of events. Those of transactions by default.
+                                      description: >-
+                                        The kinds of events to send; see docs/guides/events.md. Events of transactions
+                                        by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2423,7 +2539,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     include:
-                                      description: "What to add to each event besides ids: transaction, asset, or both. Nothing by default."
+                                      description: >-
+                                        What each event contains besides ids. The list can have the words transaction
+                                        and asset. Nothing by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2431,7 +2549,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     issuer:
-                                      description: Public keys of issuers, in base58 or as addresses. All by default.
+                                      description: >-
+                                        Selects only the events of assets that these public keys have issued. Write
+                                        each key in base58 or as an address. All by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2439,7 +2559,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     operation:
-                                      description: Operations, such as TRANSFER. All by default.
+                                      description: >-
+                                        Selects only transactions with one of these operations, such as TRANSFER. All
+                                        by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2447,7 +2569,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     publicKey:
-                                      description: Public keys that a transaction names, in base58 or as addresses. All by default.
+                                      description: >-
+                                        Selects only transactions that name one of these public keys. Write each key in
+                                        base58 or as an address. All by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2459,7 +2583,7 @@ spec:
                                       type: boolean
                                   type: object
                                 from:
-                                  description: "Where the sink begins with an empty stream: start, now, or a height in quotes. start by default."
+                                  description: "The block at which the sink begins if the stream is empty: start for the first block, now for the present, or a height in quotes. start by default."
                                   maxLength: 1024
                                   type: string
                                   x-kubernetes-validations:
@@ -2467,18 +2591,18 @@ spec:
                                     rule: self.matches('^(start|now|[1-9][0-9]{0,17})$')
                                 handshakeFirst:
                                   description: >-
-                                    Whether a connection begins with TLS, for servers that have handshake_first.
-                                    False by default.
+                                    Whether a connection begins with the TLS handshake. Set this field for servers
+                                    that have handshake_first. False by default.
                                   type: boolean
                                 maxBytes:
                                   description: >-
-                                    The size limit in bytes of a stream that the sink creates. Beyond it NATS drops
-                                    the oldest events. None by default.
+                                    The size limit of the stream in bytes, if the sink creates the stream. Beyond
+                                    that limit, NATS drops the oldest events. None by default.
                                   format: int64
                                   minimum: 1048576
                                   type: integer
                                 name:
-                                  description: A DNS label of at most 63 characters.
+                                  description: "The sink's name: a DNS label of at most 63 characters."
                                   maxLength: 63
                                   type: string
                                   x-kubernetes-validations:
@@ -2531,7 +2655,7 @@ spec:
                                   - name
                                   type: object
                                 servers:
-                                  description: "The servers, as nats://host:port or tls://host:port: 1 to 8."
+                                  description: The URLs of 1 to 8 NATS servers, as nats://host:port or tls://host:port.
                                   items:
                                     maxLength: 268
                                     type: string
@@ -2547,11 +2671,11 @@ spec:
                                       self.all(s,
                                       s.matches('^(nats|tls)://([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$'))
                                 stream:
-                                  description: The stream. CAIRN by default.
+                                  description: The name of the JetStream stream. CAIRN by default.
                                   maxLength: 1024
                                   type: string
                                 subject:
-                                  description: The prefix of the subjects. cairn by default.
+                                  description: The prefix of the subjects under which events are published. cairn by default.
                                   maxLength: 1024
                                   type: string
                                 tlsSecretName:
@@ -2607,8 +2731,8 @@ spec:
                             properties:
                               caSecret:
                                 description: >-
-                                  A Secret with the server's certificate authorities, in PEM. With it, sslmode is
-                                  verify-full unless the URL has another. None by default.
+                                  A Secret with the server's certificate authorities, in PEM. If you set this
+                                  field, sslmode is verify-full, unless the URL names another mode. None by default.
                                 properties:
                                   key:
                                     description: The key in the Secret.
@@ -2632,15 +2756,15 @@ spec:
                                 type: object
                               mergeInto:
                                 description: >-
-                                  A schema with views over the schemas of all shards. A ShardedLedger sets it.
-                                  None by default.
+                                  The name of a further schema, in which the sink makes views over the schemas of
+                                  all shards. A ShardedLedger sets this field for you. None by default.
                                 maxLength: 63
                                 minLength: 1
                                 type: string
                               readerKeySecret:
                                 description: >-
-                                  A Secret with the file of a reader's keys. The tables have the fields that are
-                                  sealed for that reader in clear. None by default.
+                                  A Secret with a reader file, which holds a reader's keys. Fields that are
+                                  sealed for that reader then appear in clear in the tables. None by default.
                                 properties:
                                   key:
                                     description: The key in the Secret.
@@ -2665,11 +2789,12 @@ spec:
                               resolve:
                                 default: false
                                 description: >-
-                                  Whether the observer also sends the outbox and settles the prepared
-                                  transactions of this database. It needs forwardWrites. False by default.
+                                  Whether the observer also sends the writes in this database's outbox to the
+                                  ledger, and settles the database's prepared transactions. That needs
+                                  observers.forwardWrites. See docs/guides/both-or-neither.md. False by default.
                                 type: boolean
                               schema:
-                                description: The schema of the tables. cairn by default.
+                                description: The PostgreSQL schema in which the sink makes its tables. cairn by default.
                                 maxLength: 63
                                 minLength: 1
                                 type: string
@@ -2681,7 +2806,7 @@ spec:
                                 - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                                   rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                               urlSecret:
-                                description: A Secret with the URL, such as postgresql://cairn:PASSWORD@db/ledger.
+                                description: A Secret with the database's URL, such as postgresql://cairn:PASSWORD@db/ledger.
                                 properties:
                                   key:
                                     description: The key in the Secret.
@@ -2713,8 +2838,8 @@ spec:
                               properties:
                                 caSecret:
                                   description: >-
-                                    A Secret with the endpoint's certificate authorities, in PEM. The public ones
-                                    by default.
+                                    A Secret with the endpoint's certificate authorities, in PEM. The public
+                                    authorities by default.
                                   properties:
                                     key:
                                       description: The key in the Secret.
@@ -2747,7 +2872,7 @@ spec:
                                   description: Which events are sent. Those of all committed transactions by default.
                                   properties:
                                     assetId:
-                                      description: Ids of assets. All by default.
+                                      description: Selects only the events of the assets with these ids. All by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2755,7 +2880,7 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     class:
-                                      description: Classes of assets. All by default.
+                                      description: Selects only the events of assets of these classes. All by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2764,12 +2889,14 @@ spec:
                                       x-kubernetes-list-type: atomic
                                     digestInterval:
                                       description: >-
-                                        The interval of events with a digest, such as 1h. It needs protocol 4. None by
-                                        default.
+                                        Also sends an event with a digest of the chain once in each such interval, such
+                                        as 1h. None by default.
                                       maxLength: 1024
                                       type: string
                                     events:
-                                      description: Kinds of events. Those of transactions by default.
+                                      description: >-
+                                        The kinds of events to send; see docs/guides/events.md. Events of transactions
+                                        by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2777,7 +2904,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     include:
-                                      description: "What to add to each event besides ids: transaction, asset, or both. Nothing by default."
+                                      description: >-
+                                        What each event contains besides ids. The list can have the words transaction
+                                        and asset. Nothing by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2785,7 +2914,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     issuer:
-                                      description: Public keys of issuers, in base58 or as addresses. All by default.
+                                      description: >-
+                                        Selects only the events of assets that these public keys have issued. Write
+                                        each key in base58 or as an address. All by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2793,7 +2924,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     operation:
-                                      description: Operations, such as TRANSFER. All by default.
+                                      description: >-
+                                        Selects only transactions with one of these operations, such as TRANSFER. All
+                                        by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2801,7 +2934,9 @@ spec:
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     publicKey:
-                                      description: Public keys that a transaction names, in base58 or as addresses. All by default.
+                                      description: >-
+                                        Selects only transactions that name one of these public keys. Write each key in
+                                        base58 or as an address. All by default.
                                       items:
                                         maxLength: 1024
                                         type: string
@@ -2813,21 +2948,23 @@ spec:
                                       type: boolean
                                   type: object
                                 from:
-                                  description: "Where the sink begins on its first run: start, now, or a height in quotes. start by default."
+                                  description: "The block at which the sink begins on its first run: start for the first block, now for the present, or a height in quotes. start by default."
                                   maxLength: 1024
                                   type: string
                                   x-kubernetes-validations:
                                   - message: must be start, now, or a height from 1
                                     rule: self.matches('^(start|now|[1-9][0-9]{0,17})$')
                                 headers:
-                                  description: "Further headers, each with a unique name: at most 16. None by default."
+                                  description: >-
+                                    At most 16 further headers for the requests, each with a unique name. None by
+                                    default.
                                   items:
                                     description: >-
                                       A header of a webhook's requests. Exactly one of value and valueSecret must be
                                       set.
                                     properties:
                                       name:
-                                        description: The name, such as X-Api-Key.
+                                        description: The name of the header, such as X-Api-Key.
                                         maxLength: 128
                                         type: string
                                         x-kubernetes-validations:
@@ -2839,7 +2976,9 @@ spec:
                                         minLength: 1
                                         type: string
                                       valueSecret:
-                                        description: A Secret with the value. None by default.
+                                        description: >-
+                                          A Secret with the value of the header. Set either this field or value. None by
+                                          default.
                                         properties:
                                           key:
                                             description: The key in the Secret.
@@ -2873,16 +3012,16 @@ spec:
                                   - name
                                   x-kubernetes-list-type: map
                                 name:
-                                  description: >-
-                                    A DNS label of at most 63 characters. The sink keeps its position under this
-                                    name, so a sink with a new name starts over.
+                                  description: "The sink's name: a DNS label of at most 63 characters. The sink keeps its position under this name, so a sink with a new name starts over."
                                   maxLength: 63
                                   type: string
                                   x-kubernetes-validations:
                                   - message: a name must be a-z, 0-9 and -, without - at either end, for example "shop"
                                     rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                                 signingSecret:
-                                  description: "A Secret with the key that signs events: whsec_ and base64, one key on each line."
+                                  description: >-
+                                    A Secret with the keys that sign the events, one key on each line. A key is the
+                                    prefix whsec_ followed by base64.
                                   properties:
                                     key:
                                       description: The key in the Secret.
@@ -2905,7 +3044,9 @@ spec:
                                   - name
                                   type: object
                                 tokenSecret:
-                                  description: A Secret with a bearer token. None by default.
+                                  description: >-
+                                    A Secret with a bearer token that the sink sends to the endpoint. None by
+                                    default.
                                   properties:
                                     key:
                                       description: The key in the Secret.
@@ -2949,14 +3090,15 @@ spec:
                         type: object
                       storage:
                         description: >-
-                          The volume of each replica. Existing volumes grow, and keep their class and
-                          access mode. spec.storage.data by default.
+                          The volume of each replica. After a change, existing volumes grow to the new
+                          size, but keep their class and access mode. spec.storage.data by default.
                         properties:
                           accessMode:
                             default: ReadWriteOnce
                             description: >-
-                              ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting
-                              the volume if the class supports it. ReadWriteOnce by default. Cannot be changed.
+                              The access mode of the volume, which cannot be changed. ReadWriteOncePod
+                              prevents a second pod from mounting the volume, if the StorageClass supports that mode.
+                              ReadWriteOnce by default.
                             enum:
                             - ReadWriteOnce
                             - ReadWriteOncePod
@@ -2964,8 +3106,8 @@ spec:
                           size:
                             default: 20Gi
                             description: >-
-                              Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
-                              size. 20Gi by default.
+                              The size of the volume, such as 20Gi. An existing smaller volume grows to this
+                              size, and a larger volume keeps its size. 20Gi by default.
                             maxLength: 24
                             type: string
                             x-kubernetes-validations:
@@ -2975,8 +3117,8 @@ spec:
                               rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                           storageClassName:
                             description: >-
-                              StorageClass. The default class of the Kubernetes cluster by default. Cannot be
-                              changed.
+                              The StorageClass of the volume. It cannot be changed. The default class of the
+                              Kubernetes cluster by default.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -3039,14 +3181,15 @@ spec:
                   order:
                     default:
                       type: Raft
-                    description: What orders the transactions. A change reaches one validator at a time.
+                    description: >-
+                      How the validators order transactions. The operator applies a change to one
+                      validator at a time.
                     properties:
                       type:
                         default: Raft
                         description: >-
-                          Raft (a log that the validators replicate), TiKV (a log in TiKV) or Direct (no
-                          log). Raft by default. Direct, and a change of the type, need a chain of protocol
-                          3.
+                          With Raft, a log that the validators replicate orders the transactions. With
+                          TiKV, that log is in TiKV. With Direct, there is no log. Raft by default.
                         enum:
                         - Raft
                         - TiKV
@@ -3061,8 +3204,8 @@ spec:
                     type: boolean
                   podOverrides:
                     description: >-
-                      A PodTemplateSpec that is merged over the operator's, for settings without a
-                      field of their own.
+                      A PodTemplateSpec that is merged over the operator's template for the
+                      validators' pods. Use it for settings that have no field in this spec.
                     properties:
                       metadata:
                         properties:
@@ -3142,7 +3285,7 @@ spec:
                     - message: "podOverrides.spec.activeDeadlineSeconds is set by the operator: remove it"
                       rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
                   priorityClassName:
-                    description: PriorityClass of the validators. None by default.
+                    description: The PriorityClass of the validators' pods. None by default.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -3150,14 +3293,15 @@ spec:
                       rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                   proxy:
                     description: >-
-                      An HTTP proxy for the validators' requests to an OpenID provider and a trace
-                      collector, and for buckets with backups. The mesh, TiKV and the metadata services
-                      of clouds never use it. None by default.
+                      An HTTP proxy for requests to an OpenID provider, to a trace collector, and to
+                      buckets with backups. Connections between nodes, to TiKV and to the metadata
+                      services of clouds never use the proxy. None by default.
                     properties:
                       noProxy:
                         description: >-
-                          Hosts, and domains with a leading dot, that are reached directly, in addition
-                          to localhost, .svc and .cluster.local. None by default.
+                          Further hosts that are reached without the proxy. Write a whole domain with a
+                          leading dot. The proxy is never used for localhost, .svc and .cluster.local. None
+                          by default.
                         items:
                           maxLength: 253
                           type: string
@@ -3165,7 +3309,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       url:
-                        description: Its URL with the port, such as http://proxy.example:3128.
+                        description: The proxy's URL with its port, such as http://proxy.example:3128.
                         maxLength: 269
                         type: string
                         x-kubernetes-validations:
@@ -3183,13 +3327,18 @@ spec:
                       maxLength: 40
                       pattern: ^2\d{3}-\d\d-\d\dT\d\d:\d\d:\d\dZ$
                       type: string
-                    description: "Lets a removed validator or a replaced member key return: the validator's name, and the time of that change, which the conditions name. It does not cover later changes. None by default."
+                    description: >-
+                      Lets a removed validator or a replaced member key return. Each entry maps a
+                      validator's name to the time of the removal or replacement, which the condition with
+                      the reason ReadmissionHeld names. An entry covers only that one return. None by
+                      default.
                     maxProperties: 128
                     type: object
                   resources:
                     description: >-
-                      CPU and memory of each validator, see docs/guides/sizing.md. A ledger that is
-                      created without them requests 100m and 384Mi by default; {} requests nothing.
+                      CPU and memory of each validator; see docs/guides/sizing.md. If you create a
+                      ledger without this field, each validator requests 100m of CPU and 384Mi of memory.
+                      The value {} requests nothing.
                     properties:
                       limits:
                         additionalProperties:
@@ -3208,19 +3357,22 @@ spec:
                     type: object
                   restartedAt:
                     description: >-
-                      Any text, such as the time. A change restarts the validators as an update does.
-                      None by default.
+                      Change this text, for example to the present time, to restart the validators.
+                      They restart as in an update. None by default.
                     maxLength: 64
                     type: string
                   retention:
                     description: >-
-                      Lets the validators drop old blocks, once a verified LedgerBackup has them, or
-                      enough validators that keep all blocks do. Unless history is Backup, they then
-                      keep no search index and no index of accounts. It does not apply to observers. See
+                      Lets the validators drop old blocks. A validator drops a block only when a
+                      verified LedgerBackup has that block, or when enough other validators keep all
+                      blocks. Unless retention.history is Backup, a validator that drops blocks keeps no
+                      search index and no index of accounts. This field does not apply to observers. See
                       docs/guides/pruning.md. None by default.
                     properties:
                       age:
-                        description: How long blocks are kept, in m, h or d, such as 30d. No limit by default.
+                        description: >-
+                          Blocks that are older than this may be dropped. Give the age in m, h or d, such
+                          as 30d. No limit by default.
                         maxLength: 8
                         type: string
                         x-kubernetes-validations:
@@ -3228,17 +3380,18 @@ spec:
                           rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
                       backup:
                         description: >-
-                          The bucket from which dropped blocks are read, if history is Backup. A
-                          LedgerBackupSchedule of this ledger must write to it.
+                          The bucket from which a node reads dropped blocks, if the field history is
+                          Backup. A LedgerBackupSchedule of this ledger must write to that bucket.
                         properties:
                           caConfigMap:
                             description: >-
-                              The certificate authority of the server or the proxy, which is trusted beside
-                              the public ones. None by default.
+                              A ConfigMap with the certificate authority of the bucket's server or of the
+                              proxy. That authority is trusted in addition to the public authorities. None by
+                              default.
                             properties:
                               key:
                                 default: ca.crt
-                                description: The key with the certificates. ca.crt by default.
+                                description: The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
                                 maxLength: 253
                                 minLength: 1
                                 type: string
@@ -3257,7 +3410,9 @@ spec:
                             - name
                             type: object
                           claimName:
-                            description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                            description: >-
+                              The name of a PersistentVolumeClaim that has the backup in its root directory.
+                              Set either this field or url.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -3285,8 +3440,8 @@ spec:
                           rule: has(self.url) != has(self.claimName)
                       egressPorts:
                         description: >-
-                          TCP ports of the bucket and of the source of its credentials, which the
-                          NetworkPolicy opens in addition to 443. None by default.
+                          Further TCP ports that the NetworkPolicy opens for the bucket, and for the
+                          service that issues its credentials. Port 443 is always open. None by default.
                         items:
                           maximum: 65535
                           minimum: 1
@@ -3296,8 +3451,8 @@ spec:
                         x-kubernetes-list-type: set
                       except:
                         description: >-
-                          Names of validators that keep all blocks and their indexes. Not for observers.
-                          None by default.
+                          The names of validators that keep all blocks and their indexes. You cannot set
+                          this field for observers. None by default.
                         items:
                           maxLength: 20
                           type: string
@@ -3305,7 +3460,11 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       history:
-                        description: Where a node finds the blocks that it has dropped.
+                        description: >-
+                          Where a node finds the blocks that it has dropped. With None, a request that
+                          needs those blocks fails. With Backup, the node reads them from the bucket in the
+                          field backup, keeps all indexes, and answers like a node that has all blocks. None
+                          by default.
                         enum:
                         - None
                         - Backup
@@ -3313,8 +3472,8 @@ spec:
                       serviceAccountName:
                         description: >-
                           The ServiceAccount of the pods that read the bucket, for the workload identity
-                          of a cloud. A restore and a memberKeySigner in these pods then use it too. Their
-                          own by default.
+                          of a cloud. A restore and a memberKeySigner in these pods then use that account
+                          too. The pods' own accounts by default.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -3322,8 +3481,8 @@ spec:
                           rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                       size:
                         description: >-
-                          The size of the blocks that are kept, in Mi, Gi or Ti, such as 20Gi. No limit
-                          by default.
+                          The oldest blocks may be dropped while all blocks together are larger than
+                          this. Give the size in Mi, Gi or Ti, such as 20Gi. No limit by default.
                         maxLength: 8
                         type: string
                         x-kubernetes-validations:
@@ -3358,8 +3517,9 @@ spec:
                           accessMode:
                             default: ReadWriteOnce
                             description: >-
-                              ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting
-                              the volume if the class supports it. ReadWriteOnce by default. Cannot be changed.
+                              The access mode of the volume, which cannot be changed. ReadWriteOncePod
+                              prevents a second pod from mounting the volume, if the StorageClass supports that mode.
+                              ReadWriteOnce by default.
                             enum:
                             - ReadWriteOnce
                             - ReadWriteOncePod
@@ -3367,8 +3527,8 @@ spec:
                           size:
                             default: 20Gi
                             description: >-
-                              Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
-                              size. 20Gi by default.
+                              The size of the volume, such as 20Gi. An existing smaller volume grows to this
+                              size, and a larger volume keeps its size. 20Gi by default.
                             maxLength: 24
                             type: string
                             x-kubernetes-validations:
@@ -3378,8 +3538,8 @@ spec:
                               rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                           storageClassName:
                             description: >-
-                              StorageClass. The default class of the Kubernetes cluster by default. Cannot be
-                              changed.
+                              The StorageClass of the volume. It cannot be changed. The default class of the
+                              Kubernetes cluster by default.
                             maxLength: 253
                             type: string
                             x-kubernetes-validations:
@@ -3395,9 +3555,9 @@ spec:
                           whenDeleted:
                             default: Retain
                             description: >-
-                              What happens when this object is deleted. Retain keeps the volumes and the
-                              genesis, and a new object of the same name continues with them. Delete deletes them.
-                              Retain by default.
+                              What happens to the volumes and the genesis when this object is deleted. Retain
+                              keeps them, so that a new object of the same name continues the ledger. Delete
+                              deletes them. Retain by default.
                             enum:
                             - Retain
                             - Delete
@@ -3405,9 +3565,9 @@ spec:
                           whenRemoved:
                             default: Retain
                             description: >-
-                              What happens to the volume of a validator that was removed from
-                              spec.validators, once the federation has voted it out. Delete needs the value
-                              rbac.deleteVolumeClaims of the operator's chart. Retain by default.
+                              What happens to a validator's volume after you have removed the validator from
+                              spec.validators, and the federation has voted it out. Delete works only with the
+                              value rbac.deleteVolumeClaims in the operator's chart. Retain by default.
                             enum:
                             - Retain
                             - Delete
@@ -3418,12 +3578,14 @@ spec:
                     default:
                       type: Embedded
                     description: >-
-                      Where blocks and state are stored. After a change each validator copies them
-                      while it votes.
+                      Where the validators store blocks and state. After a change, each validator
+                      copies its blocks to the new store, and goes on voting meanwhile.
                     properties:
                       type:
                         default: Embedded
-                        description: Embedded (on each validator's volume) or TiKV. Embedded by default.
+                        description: >-
+                          With Embedded, each validator stores the ledger on its volume. With TiKV, it
+                          stores the ledger in the cluster that spec.tikv describes. Embedded by default.
                         enum:
                         - Embedded
                         - TiKV
@@ -3432,17 +3594,20 @@ spec:
                   suspend:
                     default: false
                     description: >-
-                      True stops all pods and keeps all volumes; a pod whose claim is being deleted
-                      runs on. paused takes precedence. False by default.
+                      True stops all pods, and keeps all volumes. A pod whose claim is being deleted
+                      keeps running. While paused is true, this field has no effect. False by default.
                     type: boolean
                   tikv:
-                    description: The TiKV cluster, if `order` or `store` uses one.
+                    description: >-
+                      The TiKV cluster. Set this field if order.type or store.type is TiKV, and only
+                      then.
                     properties:
                       cacheSize:
                         description: >-
-                          How much of the indexes a validator's volume keeps, such as 5Gi; the rest is
-                          read from TiKV. By default a quarter of the volume, or all if the store began
-                          without indexes in TiKV.
+                          The size of the cache of indexes on each validator's volume, such as 5Gi. The
+                          validator reads the other indexes from TiKV. By default the cache is a quarter of
+                          the volume. But a store that began without indexes in TiKV keeps all indexes on
+                          the volume until you set this field.
                         maxLength: 24
                         type: string
                         x-kubernetes-validations:
@@ -3451,7 +3616,7 @@ spec:
                             isQuantity(self) && !quantity(self).isLessThan(quantity('1Mi')) &&
                             !quantity(self).isGreaterThan(quantity('64Ti'))
                       keyPrefix:
-                        description: "Prefix of all keys: 1 to 63 of a-z, 0-9 and -. Each ledger needs its own. Cannot be changed. With managed, the name of this object by default."
+                        description: "The prefix of all keys that this ledger writes to TiKV: 1 to 63 lower-case letters, digits and hyphens. Each ledger needs its own prefix, and the prefix cannot be changed. With managed, the name of this object by default."
                         maxLength: 63
                         type: string
                         x-kubernetes-validations:
@@ -3462,7 +3627,7 @@ spec:
                         - message: "keyPrefix is immutable: the ledger's data has this prefix"
                           rule: self == oldSelf
                       keyspace:
-                        description: "An existing keyspace, which a TiKV with storage.api-version = 2 needs: 1 to 64 letters, digits, - and _. None by default. Cannot be added, changed or removed."
+                        description: "The name of an existing keyspace in TiKV: 1 to 64 letters, digits, hyphens and underscores. A TiKV with storage.api-version = 2 needs a keyspace. This field cannot be added, changed or removed later. None by default."
                         maxLength: 64
                         type: string
                         x-kubernetes-validations:
@@ -3470,32 +3635,37 @@ spec:
                           rule: self.matches('^[-A-Za-z0-9_]+$')
                       managed:
                         description: >-
-                          The operator runs a TiKV for this ledger; {} has the defaults. See
-                          docs/guides/tikv.md. None by default.
+                          Lets the operator run a TiKV cluster for this ledger. The value {} gives a
+                          cluster with the default settings. See docs/guides/tikv.md. None by default.
                         properties:
                           nodeSelector:
                             additionalProperties:
                               maxLength: 63
                               type: string
                             default: {}
-                            description: Labels that a server's node must have. spec.nodeSelector by default.
+                            description: >-
+                              Labels that the Kubernetes node of a PD or a store must have. spec.nodeSelector
+                              by default.
                             maxProperties: 32
                             type: object
                           pd:
                             default: {}
                             description: >-
-                              The three PDs, which know where the data is. By default each has 2Gi, and
-                              requests 100m and 256Mi.
+                              The three placement drivers (PDs), the servers that know which store has which
+                              data. By default each PD has a volume of 2Gi, and requests 100m of CPU and 256Mi
+                              of memory.
                             properties:
                               image:
                                 description: >-
-                                  The image, with its tag. By default the one that the servers run, and PingCAP's
-                                  v8.5.7 for new ones.
+                                  The servers' image, with its tag. Without this field, existing servers keep
+                                  their image, and a new TiKV gets PingCAP's v8.5.7.
                                 maxLength: 455
                                 minLength: 1
                                 type: string
                               resources:
-                                description: CPU and memory of each server. They replace the default as a whole.
+                                description: >-
+                                  CPU and memory of each server. The value replaces the default requests and
+                                  limits as a whole.
                                 properties:
                                   limits:
                                     additionalProperties:
@@ -3516,7 +3686,9 @@ spec:
                                 description: The volume of each server.
                                 properties:
                                   size:
-                                    description: Its least size, such as 100Gi. A volume grows, and never shrinks.
+                                    description: >-
+                                      The size of the volume, such as 100Gi. An existing smaller volume grows to this
+                                      size, and no volume ever shrinks.
                                     maxLength: 24
                                     type: string
                                     x-kubernetes-validations:
@@ -3525,7 +3697,7 @@ spec:
                                         "20Gi"
                                       rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                                   storageClassName:
-                                    description: StorageClass of new volumes. That of spec.storage.data by default.
+                                    description: The StorageClass of new volumes. That of spec.storage.data by default.
                                     maxLength: 253
                                     type: string
                                     x-kubernetes-validations:
@@ -3537,36 +3709,39 @@ spec:
                             type: object
                           restartedAt:
                             description: >-
-                              Any text, such as the time. A change restarts the servers, one at a time. None
-                              by default.
+                              Change this text, for example to the present time, to restart the PDs and the
+                              stores, one at a time. None by default.
                             maxLength: 64
                             type: string
                           stores:
                             default: {}
                             description: >-
-                              The stores, three of which have each key. By default each has 20Gi, requests
-                              250m and 1Gi, and may use 2Gi.
+                              The stores, the servers that hold the data. Each key is on three stores. By
+                              default each store has a volume of 20Gi, requests 250m of CPU and 1Gi of memory, and
+                              may use 2Gi.
                             properties:
                               config:
                                 description: >-
-                                  Text in TOML that is merged over the operator's tikv.toml, except for security,
-                                  such as "log.level = 'warn'". None by default.
+                                  Further settings in TOML, such as "log.level = 'warn'", which are merged over
+                                  the operator's tikv.toml. You cannot change the section security. None by default.
                                 maxLength: 16384
                                 type: string
                               image:
                                 description: >-
-                                  The image, with its tag. By default the one that the servers run, and PingCAP's
-                                  v8.5.7 for new ones.
+                                  The servers' image, with its tag. Without this field, existing servers keep
+                                  their image, and a new TiKV gets PingCAP's v8.5.7.
                                 maxLength: 455
                                 minLength: 1
                                 type: string
                               replicas:
-                                description: "Their least number: 3 to 64. A store that has a volume is never removed. 3 by default."
+                                description: "The number of stores: 3 to 64. A lower number does not remove a store that already has a volume. 3 by default."
                                 maximum: 64
                                 minimum: 3
                                 type: integer
                               resources:
-                                description: CPU and memory of each server. They replace the default as a whole.
+                                description: >-
+                                  CPU and memory of each server. The value replaces the default requests and
+                                  limits as a whole.
                                 properties:
                                   limits:
                                     additionalProperties:
@@ -3587,7 +3762,9 @@ spec:
                                 description: The volume of each server.
                                 properties:
                                   size:
-                                    description: Its least size, such as 100Gi. A volume grows, and never shrinks.
+                                    description: >-
+                                      The size of the volume, such as 100Gi. An existing smaller volume grows to this
+                                      size, and no volume ever shrinks.
                                     maxLength: 24
                                     type: string
                                     x-kubernetes-validations:
@@ -3596,7 +3773,7 @@ spec:
                                         "20Gi"
                                       rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                                   storageClassName:
-                                    description: StorageClass of new volumes. That of spec.storage.data by default.
+                                    description: The StorageClass of new volumes. That of spec.storage.data by default.
                                     maxLength: 253
                                     type: string
                                     x-kubernetes-validations:
@@ -3607,7 +3784,7 @@ spec:
                                 type: object
                             type: object
                           tolerations:
-                            description: Taints that the servers tolerate. spec.tolerations by default.
+                            description: Taints that the PDs and the stores tolerate. spec.tolerations by default.
                             items:
                               description: >-
                                 The pod this Toleration is attached to tolerates any taint that matches the
@@ -3653,7 +3830,10 @@ spec:
                             x-kubernetes-list-type: atomic
                         type: object
                       pdEndpoints:
-                        description: "Addresses of PD as host:port, such as pd-0.pd:2379: 1 to 16. One is enough to find the others. None by default."
+                        description: >-
+                          For a TiKV that you run yourself, 1 to 16 addresses of its placement drivers
+                          (PDs) as host:port, such as pd-0.pd:2379. One address is enough to find the other
+                          PDs. None by default.
                         items:
                           maxLength: 261
                           type: string
@@ -3668,7 +3848,9 @@ spec:
                             e.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$'))
                       plaintext:
                         default: false
-                        description: "True connects to TiKV without TLS: anyone on the network between them can read and change the data. False by default."
+                        description: >-
+                          True connects to TiKV without TLS. Anyone on the network between the validators
+                          and TiKV can then read and change the data. False by default.
                         type: boolean
                       tls:
                         description: TLS for connections to PD and TiKV.
@@ -3748,20 +3930,23 @@ spec:
                       maxLagBlocks: 3
                       strategy: RollingUpdate
                       timeoutSeconds: 600
-                    description: "How a new image, configuration or volume size is applied: always to one validator at a time."
+                    description: >-
+                      How the operator applies changes that need a restart, such as a new image or
+                      configuration. It restarts one validator at a time.
                     properties:
                       maxLagBlocks:
                         default: 3
-                        description: "How many blocks a validator may be behind the highest and still count as caught up: 1 to 100000. 3 by default."
+                        description: "How many blocks a validator may be behind the highest block, and still count as up to date: 1 to 100000. 3 by default."
                         maximum: 100000
                         minimum: 1
                         type: integer
                       strategy:
                         default: RollingUpdate
                         description: >-
-                          RollingUpdate changes the validators without asking. Supervised waits until the
-                          annotation cairndb.io/approve-update has the object's generation. OnDelete
-                          changes a validator when you delete its pod. RollingUpdate by default.
+                          When the validators are updated. With RollingUpdate, the operator begins at
+                          once. With Supervised, it waits until the annotation cairndb.io/approve-update has
+                          the generation of this object, which "kubectl cairn approve" sets. With OnDelete,
+                          a validator is updated when you delete its pod. RollingUpdate by default.
                         enum:
                         - RollingUpdate
                         - Supervised
@@ -3769,22 +3954,25 @@ spec:
                         type: string
                       timeoutSeconds:
                         default: 600
-                        description: "Seconds after which the update halts if a changed validator is not ready: 30 to 86400. 600 by default."
+                        description: >-
+                          If an updated validator is not ready after this many seconds, the update halts.
+                          The range is 30 to 86400. 600 by default.
                         maximum: 86400
                         minimum: 30
                         type: integer
                     type: object
                   validators:
                     default: []
-                    description: "The validators that this object runs, each with a unique name: 1 to 31. A federation of 4 or more tolerates a faulty one; smaller ones tolerate none. An object of observers only has none."
+                    description: "The validators that this object runs: 1 to 31, each with a unique name. A federation needs at least four validators to tolerate a faulty validator. Leave the list out if this object runs only observers."
                     items:
                       description: A validator that this object runs.
                       properties:
                         endpoint:
                           description: >-
-                            Address of its mesh port for the validators of other organisations, as
-                            host:port. The validator announces it to them, also after a change. By default the load
-                            balancer of meshService, or else its Service inside the Kubernetes cluster.
+                            The host:port at which the validators of other organisations reach this
+                            validator's mesh port. The validator announces this address to them, also after a
+                            change. By default it is the address of the load balancer of meshService, or else of
+                            the validator's Service inside the Kubernetes cluster.
                           maxLength: 261
                           type: string
                           x-kubernetes-validations:
@@ -3794,10 +3982,10 @@ spec:
                             rule: >-
                               self.matches('^([A-Za-z0-9]([-A-Za-z0-9._]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:.]+\\]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])$')
                         image:
-                          description: Its own image, if it should differ. spec.image by default.
+                          description: An image for only this validator. spec.image by default.
                           properties:
                             digest:
-                              description: "Digest: sha256: and 64 hexadecimal digits."
+                              description: "The image's digest: the prefix sha256: and 64 hexadecimal digits."
                               maxLength: 71
                               type: string
                               x-kubernetes-validations:
@@ -3822,7 +4010,7 @@ spec:
                               - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                                 rule: self.all(n, n.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'))
                             repository:
-                              description: Registry and name, such as registry.example/cairn.
+                              description: The image's registry and name, such as registry.example/cairn.
                               maxLength: 255
                               type: string
                               x-kubernetes-validations:
@@ -3832,7 +4020,7 @@ spec:
                                 rule: >-
                                   self.matches('^([A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?(:[0-9]{1,5})?/)?[a-z0-9]([-a-z0-9._/]*[a-z0-9])?$')
                             tag:
-                              description: Tag. If there is a digest, container runtimes ignore it.
+                              description: The image's tag. If digest is set too, container runtimes ignore the tag.
                               maxLength: 128
                               type: string
                               x-kubernetes-validations:
@@ -3843,9 +4031,9 @@ spec:
                           type: object
                         memberKeySecret:
                           description: >-
-                            A Secret with the member's private key. By default spec.memberKeys decides
-                            where it is. Another key restarts the validator, which votes again when the others
-                            have elected that key.
+                            A Secret with the validator's private member key. Without this field,
+                            spec.memberKeys decides where the key is. If you name another key, the validator restarts,
+                            and votes again when the other validators have elected that key.
                           properties:
                             key:
                               description: The key in the Secret.
@@ -3869,12 +4057,12 @@ spec:
                           type: object
                         memberKeySigner:
                           description: >-
-                            A container that signs with a member key in a KMS or HSM. memberKeySecret then
-                            holds a signer file with the public key and the socket, see
-                            docs/guides/access.md. None by default.
+                            A container that signs for the validator with a member key in a KMS or HSM.
+                            memberKeySecret must then hold a signer file, which names the public key and the
+                            signer's socket. See docs/guides/access.md. None by default.
                           properties:
                             command:
-                              description: Its program and arguments. Those of the image by default.
+                              description: The signer's program and arguments. Those of the image by default.
                               items:
                                 maxLength: 4096
                                 type: string
@@ -3896,8 +4084,8 @@ spec:
                               x-kubernetes-list-type: atomic
                             envSecret:
                               description: >-
-                                A Secret whose keys become its environment variables, such as a PIN. None by
-                                default.
+                                A Secret whose keys become the signer's environment variables, for example for
+                                a PIN. None by default.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3905,7 +4093,9 @@ spec:
                               - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                                 rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                             filesSecret:
-                              description: A Secret whose keys become its files in /etc/cairn-signer. None by default.
+                              description: >-
+                                A Secret whose keys become files in the signer's folder /etc/cairn-signer. None
+                                by default.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3914,13 +4104,14 @@ spec:
                                 rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                             image:
                               description: >-
-                                Its image, with tag or digest. It runs as the validator's user, and can write
-                                only to /tmp and to /run/cairn-signer, where it creates its socket.
+                                The signer's image, with a tag or a digest. The container runs as the
+                                validator's user. It can write only to /tmp, and to /run/cairn-signer, where it must
+                                create its socket.
                               maxLength: 512
                               minLength: 1
                               type: string
                             resources:
-                              description: Its CPU and memory. None requested by default.
+                              description: CPU and memory of the signer's container. None requested by default.
                               properties:
                                 limits:
                                   additionalProperties:
@@ -3956,14 +4147,17 @@ spec:
                           type: object
                         meshService:
                           description: >-
-                            A Service for its mesh port, at which other organisations reach it.
-                            status.members shows the address of a load balancer. None by default.
+                            A Service through which other organisations reach the validator's mesh port,
+                            the port for connections between nodes. If the Service has a load balancer,
+                            status.members shows its address. None by default.
                           properties:
                             annotations:
                               additionalProperties:
                                 maxLength: 16384
                                 type: string
-                              description: Annotations, such as those for the cloud's load balancer. None by default.
+                              description: >-
+                                Annotations of the Service, such as those for a cloud's load balancer. None by
+                                default.
                               maxProperties: 64
                               type: object
                               x-kubernetes-validations:
@@ -3972,20 +4166,28 @@ spec:
                                   operator
                                 rule: self.all(k, !k.startsWith('cairndb.io/') && !k.startsWith('app.kubernetes.io/'))
                             externalTrafficPolicy:
-                              description: Which nodes forward connections from outside.
+                              description: >-
+                                How a Service of the type NodePort or LoadBalancer forwards connections from
+                                outside. With Local, only Kubernetes nodes that run one of its pods forward them,
+                                and the pod sees the addresses of the clients. Cluster by default.
                               enum:
                               - Cluster
                               - Local
                               type: string
                             ipFamilyPolicy:
-                              description: The IP families of a Service.
+                              description: >-
+                                Whether the Service has IPv4 and IPv6 addresses, or only one kind. The value in
+                                api.service also applies to the ledger's other Services, unless they have their
+                                own value. That of Kubernetes by default.
                               enum:
                               - SingleStack
                               - PreferDualStack
                               - RequireDualStack
                               type: string
                             loadBalancerClass:
-                              description: The implementation of the load balancer. The platform's default by default.
+                              description: >-
+                                The loadBalancerClass of the Service, which chooses the implementation of the
+                                load balancer. The platform's own by default.
                               maxLength: 253
                               type: string
                             loadBalancerSourceRanges:
@@ -3998,7 +4200,7 @@ spec:
                               x-kubernetes-list-type: set
                             type:
                               default: ClusterIP
-                              description: ClusterIP, NodePort or LoadBalancer. ClusterIP by default.
+                              description: The type of the Service. ClusterIP by default.
                               enum:
                               - ClusterIP
                               - NodePort
@@ -4006,7 +4208,7 @@ spec:
                               type: string
                           type: object
                         name:
-                          description: "Its name in the federation: a DNS label of at most 20 characters. Cannot be changed."
+                          description: "The validator's name in the federation: a DNS label of at most 20 characters. It cannot be changed."
                           maxLength: 20
                           type: string
                           x-kubernetes-validations:
@@ -4020,19 +4222,21 @@ spec:
                           additionalProperties:
                             maxLength: 63
                             type: string
-                          description: Labels that its node must have. spec.nodeSelector by default.
+                          description: >-
+                            Labels that the Kubernetes node of this validator must have. spec.nodeSelector
+                            by default.
                           maxProperties: 32
                           type: object
                         power:
                           default: 1
-                          description: Its voting power, at least 1. 1 by default.
+                          description: The validator's voting power, at least 1. 1 by default.
                           maximum: 4294967295
                           minimum: 1
                           type: integer
                         resources:
                           description: >-
-                            CPU and memory. They replace spec.resources as a whole, limits included.
-                            spec.resources by default.
+                            CPU and memory of this validator. The value replaces spec.resources as a whole,
+                            including the limits. spec.resources by default.
                           properties:
                             limits:
                               additionalProperties:
@@ -4050,13 +4254,14 @@ spec:
                               type: object
                           type: object
                         storage:
-                          description: Its volume. spec.storage.data by default.
+                          description: The volume of this validator. spec.storage.data by default.
                           properties:
                             accessMode:
                               default: ReadWriteOnce
                               description: >-
-                                ReadWriteOnce, or ReadWriteOncePod, which prevents a second pod from mounting
-                                the volume if the class supports it. ReadWriteOnce by default. Cannot be changed.
+                                The access mode of the volume, which cannot be changed. ReadWriteOncePod
+                                prevents a second pod from mounting the volume, if the StorageClass supports that mode.
+                                ReadWriteOnce by default.
                               enum:
                               - ReadWriteOnce
                               - ReadWriteOncePod
@@ -4064,8 +4269,8 @@ spec:
                             size:
                               default: 20Gi
                               description: >-
-                                Size, such as 20Gi. Smaller volumes grow to it, and larger ones keep their
-                                size. 20Gi by default.
+                                The size of the volume, such as 20Gi. An existing smaller volume grows to this
+                                size, and a larger volume keeps its size. 20Gi by default.
                               maxLength: 24
                               type: string
                               x-kubernetes-validations:
@@ -4075,8 +4280,8 @@ spec:
                                 rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                             storageClassName:
                               description: >-
-                                StorageClass. The default class of the Kubernetes cluster by default. Cannot be
-                                changed.
+                                The StorageClass of the volume. It cannot be changed. The default class of the
+                                Kubernetes cluster by default.
                               maxLength: 253
                               type: string
                               x-kubernetes-validations:
@@ -4084,7 +4289,7 @@ spec:
                                 rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                           type: object
                         tolerations:
-                          description: Taints that it tolerates. spec.tolerations by default.
+                          description: Taints that this validator tolerates. spec.tolerations by default.
                           items:
                             description: >-
                               The pod this Toleration is attached to tolerates any taint that matches the
@@ -4296,8 +4501,8 @@ spec:
                 x-kubernetes-list-type: map
               initialShards:
                 description: >-
-                  The number of shards that this object began with. Only they are restored from
-                  template.bootstrap.restore.
+                  The number of shards that this object began with. Only those shards are
+                  restored from template.bootstrap.restore.
                 minimum: 0
                 type: integer
               keyedShards:
@@ -4313,7 +4518,10 @@ spec:
                 format: int64
                 type: integer
               ownsVolumes:
-                description: "Whether the template's whenDeleted: Retain is absent, or has yet to reach the shards."
+                description: >-
+                  Whether the shards' volumes would be deleted with this object. After you change
+                  the template's storage.retention.whenDeleted to Retain, this field stays true
+                  until the change has reached all shards.
                 type: boolean
               publishedShards:
                 default: 0
@@ -4326,16 +4534,16 @@ spec:
                   description: A shard.
                   properties:
                     chainId:
-                      description: Its chain id. It never changes.
+                      description: The shard's chain id, which never changes.
                       type: string
                     cluster:
-                      description: Its BlockchainCluster.
+                      description: The name of the shard's BlockchainCluster.
                       type: string
                     name:
-                      description: Its name for clients, such as shard-0.
+                      description: The shard's name for clients, such as shard-0.
                       type: string
                     reason:
-                      description: Ready, or the reason why it is not.
+                      description: Ready, or the reason why the shard is not ready.
                       type: string
                   required:
                   - cluster

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 1ea85f27f4896a5e927907b69e5fcd3f
+    cairndb.io/schema-hash: eb52e2fd544805a98b1ef3a3118a15fc
   name: ledgerbackups.cairndb.io
 spec:
   group: cairndb.io
@@ -55,7 +55,7 @@ spec:
             description: What is backed up, and where to.
             properties:
               cluster:
-                description: The name of a BlockchainCluster in this namespace.
+                description: The name of the BlockchainCluster to back up, which must be in this namespace.
                 maxLength: 30
                 minLength: 1
                 type: string
@@ -65,15 +65,18 @@ spec:
               deletionPolicy:
                 default: Retain
                 description: >-
-                  What happens when this object is deleted. Delete removes the blocks that no
-                  other LedgerBackup or LedgerBackupSchedule of this namespace needs; use it only for
-                  a place that nothing else writes to. Retain by default.
+                  What happens to the backup's files when this object is deleted. Retain keeps
+                  them. Delete removes the blocks that no other LedgerBackup or LedgerBackupSchedule
+                  of this namespace needs, so use Delete only for a place to which nothing else
+                  writes. Retain by default.
                 enum:
                 - Retain
                 - Delete
                 type: string
               podOverrides:
-                description: "A PodTemplateSpec that is merged over that of its pod: labels, annotations, nodeSelector, tolerations and so on."
+                description: >-
+                  A PodTemplateSpec that is merged over the template of the backup's pod, for
+                  labels, annotations, nodeSelector, tolerations and so on.
                 properties:
                   metadata:
                     properties:
@@ -154,13 +157,13 @@ spec:
                   rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
               rateLimit:
                 description: >-
-                  Megabytes a second that are read from the validator at most. No limit by
-                  default.
+                  The highest rate at which the backup reads from the validator, in megabytes a
+                  second. No limit by default.
                 maximum: 1000000
                 minimum: 1
                 type: integer
               resources:
-                description: CPU and memory of its pod. None requested by default.
+                description: CPU and memory of the backup's pod. None requested by default.
                 properties:
                   limits:
                     additionalProperties:
@@ -179,24 +182,25 @@ spec:
                 type: object
               serviceAccountName:
                 description: >-
-                  The ServiceAccount of its pod, for the workload identity of a cloud. That of
-                  the namespace by default.
+                  The ServiceAccount of the backup's pod, for the workload identity of a cloud.
+                  The namespace's default account by default.
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
                 - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                   rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
               to:
-                description: Where the backup is. All backups at one place share their files.
+                description: Where the backup is written. All backups at one place share their files.
                 properties:
                   caConfigMap:
                     description: >-
-                      The certificate authority of the server or the proxy, which is trusted beside
-                      the public ones. None by default.
+                      A ConfigMap with the certificate authority of the bucket's server or of the
+                      proxy. That authority is trusted in addition to the public authorities. None by
+                      default.
                     properties:
                       key:
                         default: ca.crt
-                        description: The key with the certificates. ca.crt by default.
+                        description: The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -215,7 +219,9 @@ spec:
                     - name
                     type: object
                   claimName:
-                    description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                    description: >-
+                      The name of a PersistentVolumeClaim that has the backup in its root directory.
+                      Set either this field or url.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -244,9 +250,10 @@ spec:
               verify:
                 default: true
                 description: >-
-                  True reads the whole backup afterwards, and executes every transaction again;
-                  in a schedule, as often as fullVerificationEvery says. False checks only hashes
-                  and certificates of the new blocks. True by default.
+                  With true, the Job reads the whole backup after writing it, and executes every
+                  transaction again. A schedule does that only as often as its
+                  fullVerificationEvery says. With false, the Job checks only the hashes and certificates of the new
+                  blocks. True by default.
                 type: boolean
             required:
             - cluster
@@ -259,12 +266,12 @@ spec:
                 description: The id of the last block of the backup.
                 type: string
               chainId:
-                description: The chain id.
+                description: The id of the chain that is backed up.
                 type: string
               checkedHeight:
                 description: >-
-                  The last block up to which a verification, full or incremental, has read the
-                  files. Validators may prune up to it.
+                  The height up to which a full or an incremental verification has read the
+                  files. Validators may prune blocks up to this height.
                 minimum: 0
                 type: integer
               conditions:
@@ -316,11 +323,13 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               finishedAt:
-                description: When it completed or failed.
+                description: When the backup completed or failed.
                 format: date-time
                 type: string
               height:
-                description: The last block of the backup. Hashes and certificates are checked up to it.
+                description: >-
+                  The height of the backup's last block. Hashes and certificates are checked up
+                  to that block.
                 minimum: 0
                 type: integer
               image:
@@ -328,7 +337,7 @@ spec:
                 type: string
               phase:
                 default: Pending
-                description: Pending, Running, Completed or Failed.
+                description: How far the backup is.
                 enum:
                 - Pending
                 - Running
@@ -336,10 +345,12 @@ spec:
                 - Failed
                 type: string
               size:
-                description: Size of the compressed blocks up to height, such as 12Mi.
+                description: The size of all compressed blocks up to the field height, such as 12Mi.
                 type: string
               verifiedHeight:
-                description: "The last block up to which every transaction was executed again: a restore is proven up to it."
+                description: >-
+                  The height up to which every transaction was executed again, which proves that
+                  the backup can be restored up to that block.
                 minimum: 0
                 type: integer
             type: object

@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 922cdd56e2206ef06af1f5a82885395a
+    cairndb.io/schema-hash: 230dc91ff431c2f7120e6b3a26c2ca48
   name: ledgerbackupschedules.cairndb.io
 spec:
   group: cairndb.io
@@ -48,10 +48,10 @@ spec:
             description: When a ledger is backed up, and how long the LedgerBackups are kept.
             properties:
               backup:
-                description: The spec of each LedgerBackup.
+                description: The spec of each LedgerBackup that the schedule makes.
                 properties:
                   cluster:
-                    description: The name of a BlockchainCluster in this namespace.
+                    description: The name of the BlockchainCluster to back up, which must be in this namespace.
                     maxLength: 30
                     minLength: 1
                     type: string
@@ -61,15 +61,18 @@ spec:
                   deletionPolicy:
                     default: Retain
                     description: >-
-                      What happens when this object is deleted. Delete removes the blocks that no
-                      other LedgerBackup or LedgerBackupSchedule of this namespace needs; use it only for
-                      a place that nothing else writes to. Retain by default.
+                      What happens to the backup's files when this object is deleted. Retain keeps
+                      them. Delete removes the blocks that no other LedgerBackup or LedgerBackupSchedule
+                      of this namespace needs, so use Delete only for a place to which nothing else
+                      writes. Retain by default.
                     enum:
                     - Retain
                     - Delete
                     type: string
                   podOverrides:
-                    description: "A PodTemplateSpec that is merged over that of its pod: labels, annotations, nodeSelector, tolerations and so on."
+                    description: >-
+                      A PodTemplateSpec that is merged over the template of the backup's pod, for
+                      labels, annotations, nodeSelector, tolerations and so on.
                     properties:
                       metadata:
                         properties:
@@ -150,13 +153,13 @@ spec:
                       rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
                   rateLimit:
                     description: >-
-                      Megabytes a second that are read from the validator at most. No limit by
-                      default.
+                      The highest rate at which the backup reads from the validator, in megabytes a
+                      second. No limit by default.
                     maximum: 1000000
                     minimum: 1
                     type: integer
                   resources:
-                    description: CPU and memory of its pod. None requested by default.
+                    description: CPU and memory of the backup's pod. None requested by default.
                     properties:
                       limits:
                         additionalProperties:
@@ -175,24 +178,25 @@ spec:
                     type: object
                   serviceAccountName:
                     description: >-
-                      The ServiceAccount of its pod, for the workload identity of a cloud. That of
-                      the namespace by default.
+                      The ServiceAccount of the backup's pod, for the workload identity of a cloud.
+                      The namespace's default account by default.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
                     - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                       rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                   to:
-                    description: Where the backup is. All backups at one place share their files.
+                    description: Where the backup is written. All backups at one place share their files.
                     properties:
                       caConfigMap:
                         description: >-
-                          The certificate authority of the server or the proxy, which is trusted beside
-                          the public ones. None by default.
+                          A ConfigMap with the certificate authority of the bucket's server or of the
+                          proxy. That authority is trusted in addition to the public authorities. None by
+                          default.
                         properties:
                           key:
                             default: ca.crt
-                            description: The key with the certificates. ca.crt by default.
+                            description: The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -211,7 +215,9 @@ spec:
                         - name
                         type: object
                       claimName:
-                        description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                        description: >-
+                          The name of a PersistentVolumeClaim that has the backup in its root directory.
+                          Set either this field or url.
                         maxLength: 253
                         type: string
                         x-kubernetes-validations:
@@ -240,9 +246,10 @@ spec:
                   verify:
                     default: true
                     description: >-
-                      True reads the whole backup afterwards, and executes every transaction again;
-                      in a schedule, as often as fullVerificationEvery says. False checks only hashes
-                      and certificates of the new blocks. True by default.
+                      With true, the Job reads the whole backup after writing it, and executes every
+                      transaction again. A schedule does that only as often as its
+                      fullVerificationEvery says. With false, the Job checks only the hashes and certificates of the new
+                      blocks. True by default.
                     type: boolean
                 required:
                 - cluster
@@ -251,8 +258,9 @@ spec:
               fullVerificationEvery:
                 default: 7d
                 description: >-
-                  How often a backup with verify executes every transaction again, in m, h or d.
-                  The others read the new files and a share of the old ones. 7d by default.
+                  If backup.verify is true, how often a backup executes every transaction again,
+                  in m, h or d. The backups in between read only the new files and a share of the
+                  old files. 7d by default.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
@@ -261,7 +269,10 @@ spec:
               keep:
                 default:
                   count: 24
-                description: Which LedgerBackups are kept. The newest completed one always is.
+                description: >-
+                  Which of the schedule's LedgerBackup objects are kept. The newest completed
+                  backup is always kept. Deleting old objects frees no space, because a newer backup
+                  has all blocks of an older backup.
                 properties:
                   age:
                     description: How long a LedgerBackup is kept, in m, h or d, such as 30d. No limit by default.
@@ -278,7 +289,7 @@ spec:
                     type: integer
                 type: object
               schedule:
-                description: "When, as for a CronJob: minute, hour, day of the month, month and day of the week, such as \"17 * * * *\"; or @hourly, @daily, @weekly."
+                description: "When backups are made, in the format of a CronJob: minute, hour, day of the month, month and day of the week, such as \"17 * * * *\". You can also write @hourly, @daily or @weekly."
                 maxLength: 128
                 minLength: 1
                 type: string
@@ -288,8 +299,8 @@ spec:
               staleAfter:
                 default: 26h
                 description: >-
-                  The time without a completed backup after which the schedule is Stale, in m, h
-                  or d. 26h by default.
+                  If no backup completes for this long, the condition Ready gets the reason
+                  Stale. Give the time in m, h or d. 26h by default.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
@@ -297,11 +308,13 @@ spec:
                   rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
               suspend:
                 default: false
-                description: True makes no further backups. False by default.
+                description: >-
+                  While this field is true, the schedule makes no further backups. False by
+                  default.
                 type: boolean
               timeZone:
                 default: UTC
-                description: The time zone of schedule, such as Europe/Berlin. UTC by default.
+                description: The time zone of the field schedule, such as Europe/Berlin. UTC by default.
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -372,7 +385,9 @@ spec:
                 format: date-time
                 type: string
               verifiedHeight:
-                description: The last block to which a restore is proven.
+                description: >-
+                  The height up to which a full verification has proven that the backup can be
+                  restored.
                 minimum: 0
                 type: integer
             type: object

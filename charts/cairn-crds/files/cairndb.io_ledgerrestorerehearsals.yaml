@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 949c5de269f0252da92e4cb751537be4
+    cairndb.io/schema-hash: be518322767ac57a5549b34049cd6976
   name: ledgerrestorerehearsals.cairndb.io
 spec:
   group: cairndb.io
@@ -59,8 +59,8 @@ spec:
             properties:
               cluster:
                 description: >-
-                  The name of a BlockchainCluster in this namespace. The backup must be of its
-                  chain.
+                  The name of a BlockchainCluster in this namespace. The backup must belong to
+                  that ledger's chain.
                 maxLength: 30
                 minLength: 1
                 type: string
@@ -68,16 +68,17 @@ spec:
                 - message: a name is a-z, 0-9, - and ., beginning and ending with a letter or digit
                   rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
               from:
-                description: Where the backup is. The rights to read and list suffice.
+                description: Where the backup is. The rehearsal needs only the rights to read and to list.
                 properties:
                   caConfigMap:
                     description: >-
-                      The certificate authority of the server or the proxy, which is trusted beside
-                      the public ones. None by default.
+                      A ConfigMap with the certificate authority of the bucket's server or of the
+                      proxy. That authority is trusted in addition to the public authorities. None by
+                      default.
                     properties:
                       key:
                         default: ca.crt
-                        description: The key with the certificates. ca.crt by default.
+                        description: The key in the ConfigMap that holds the certificates, in PEM. ca.crt by default.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -96,7 +97,9 @@ spec:
                     - name
                     type: object
                   claimName:
-                    description: A PersistentVolumeClaim, instead of url. The backup is in its root directory.
+                    description: >-
+                      The name of a PersistentVolumeClaim that has the backup in its root directory.
+                      Set either this field or url.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -124,15 +127,15 @@ spec:
                   rule: has(self.url) != has(self.claimName)
               image:
                 description: >-
-                  The image that restores, such as registry.example/cairn:2. That of the cluster
-                  by default.
+                  The image that restores the backup, such as registry.example/cairn:2. The
+                  ledger's image by default.
                 maxLength: 512
                 minLength: 1
                 type: string
               podOverrides:
                 description: >-
-                  A PodTemplateSpec that is merged over that of its pod, whose container is named
-                  rehearse.
+                  A PodTemplateSpec that is merged over the template of the rehearsal's pod. Its
+                  container is named rehearse.
                 properties:
                   metadata:
                     properties:
@@ -213,8 +216,8 @@ spec:
                   rule: "!has(self.spec) || !has(self.spec.activeDeadlineSeconds)"
               resources:
                 description: >-
-                  CPU and memory of its pod. Those of the first validator by default, as in a
-                  real restore.
+                  CPU and memory of the rehearsal's pod. By default the pod has those of the
+                  first validator, as in a real restore.
                 properties:
                   limits:
                     additionalProperties:
@@ -233,8 +236,8 @@ spec:
                 type: object
               schedule:
                 description: >-
-                  When it runs, as for a CronJob, such as "40 3 * * 0". By default it runs once,
-                  and again after each change of this spec.
+                  When the rehearsal runs, in the format of a CronJob, such as "40 3 * * 0".
+                  Without this field it runs once, and again after each change of this spec.
                 maxLength: 128
                 minLength: 1
                 type: string
@@ -247,8 +250,8 @@ spec:
                     +([*?]|(0*(1?[0-9]|2[0-3]))(-(0*(1?[0-9]|2[0-3])))?)(/0*[1-9][0-9]*)?(,([*?]|(0*(1?[0-9]|2[0-3]))(-(0*(1?[0-9]|2[0-3])))?)(/0*[1-9][0-9]*)?)* +([*?]|(0*([1-9]|[12][0-9]|3[01]))(-(0*([1-9]|[12][0-9]|3[01])))?)(/0*[1-9][0-9]*)?(,([*?]|(0*([1-9]|[12][0-9]|3[01]))(-(0*([1-9]|[12][0-9]|3[01])))?)(/0*[1-9][0-9]*)?)* +([*?]|(0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))(-(0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)))?)(/0*[1-9][0-9]*)?(,([*?]|(0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))(-(0*([1-9]|1[0-2])|(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)))?)(/0*[1-9][0-9]*)?)* +([*?]|(0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat))(-(0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat)))?)(/0*[1-9][0-9]*)?(,([*?]|(0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat))(-(0*[0-6]|(?i:sun|mon|tue|wed|thu|fri|sat)))?)(/0*[1-9][0-9]*)?)* *)$')
               serviceAccountName:
                 description: >-
-                  The ServiceAccount of its pod, for the workload identity of a cloud. That of
-                  the namespace by default.
+                  The ServiceAccount of the rehearsal's pod, for the workload identity of a
+                  cloud. The namespace's default account by default.
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
@@ -257,18 +260,22 @@ spec:
               staleAfter:
                 default: 8d
                 description: >-
-                  With a schedule, the time without a result after which it is Overdue, in m, h
-                  or d. 8d by default.
+                  If a rehearsal with a schedule has had no result for this long, the condition
+                  Ready gets the reason Overdue. Give the time in m, h or d. 8d by default.
                 maxLength: 8
                 type: string
                 x-kubernetes-validations:
                 - message: a period is a number with m, h or d, for example "36h" or "30d"
                   rule: self.matches('^[1-9][0-9]{0,5}[mhd]$')
               storage:
-                description: The temporary volume. Size and class of the first validator's volume by default.
+                description: >-
+                  The temporary volume to which the backup is restored. Size and class of the
+                  first validator's volume by default.
                 properties:
                   size:
-                    description: Size, such as 20Gi. That of the first validator's volume by default.
+                    description: >-
+                      The size of the volume, such as 20Gi. That of the first validator's volume by
+                      default.
                     maxLength: 24
                     type: string
                     x-kubernetes-validations:
@@ -277,7 +284,7 @@ spec:
                         "20Gi"
                       rule: isQuantity(self) && quantity(self).isGreaterThan(quantity('0'))
                   storageClassName:
-                    description: StorageClass. That of the first validator's volume by default.
+                    description: The StorageClass of the volume. That of the first validator's volume by default.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -286,11 +293,11 @@ spec:
                 type: object
               suspend:
                 default: false
-                description: True starts no further runs. False by default.
+                description: While this field is true, no further run starts. False by default.
                 type: boolean
               timeZone:
                 default: UTC
-                description: The time zone of schedule, such as Europe/Berlin. UTC by default.
+                description: The time zone of the field schedule, such as Europe/Berlin. UTC by default.
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -359,27 +366,27 @@ spec:
                     format: date-time
                     type: string
                   chainId:
-                    description: The chain id.
+                    description: The id of the chain that was restored.
                     type: string
                   durationSeconds:
                     description: >-
-                      Seconds to read, verify, write and open the ledger, rounded up. The start of
-                      the pod is not counted.
+                      How many seconds it took to read, verify, write and open the ledger, rounded
+                      up. The start of the pod is not counted.
                     minimum: 0
                     type: integer
                   error:
-                    description: Why it failed. Absent if the backup was restored.
+                    description: Why the run failed. This field is absent if the backup was restored.
                     type: string
                   finishedAt:
-                    description: When it ended.
+                    description: When the run ended.
                     format: date-time
                     type: string
                   height:
-                    description: The last block that was restored.
+                    description: The height of the last block that was restored.
                     minimum: 0
                     type: integer
                   job:
-                    description: The name of its Job.
+                    description: The name of the run's Job.
                     type: string
                   transactions:
                     description: The number of committed transactions that were restored.
