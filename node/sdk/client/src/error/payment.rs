@@ -67,6 +67,18 @@ pub enum PaymentError {
         /// The outputs that one of them can spend.
         alone: Vec<Unspent>,
     },
+    /// The amount needs outputs that have further owners, and it is not known whose shares should pay:
+    /// see [`crate::Transfer::spend`].
+    #[error(
+        "{} can spend asset {asset} from outputs with different further owners. Say whose shares pay by naming the outputs",
+        who(keys)
+    )]
+    CoOwnersAmbiguous {
+        /// The keys that pay.
+        keys: Vec<PublicKey>,
+        /// The asset.
+        asset: TransactionId,
+    },
     /// The outputs for the amount do not fit into one transaction, and were not merged.
     #[error("{}", self.in_decimals(Decimals(0)))]
     TooManyOutputs {

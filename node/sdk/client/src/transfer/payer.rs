@@ -160,7 +160,7 @@ impl<'a> Payer<'a> {
             held.own.rotate_left(first);
         }
         client.put_taken_last(&mut held.own);
-        match held.select(amount, room) {
+        match self.wallet().select(&held, amount, room)? {
             None => Err(self.wallet().short(&held, amount)),
             Some(merge @ Choice::Merge(_)) => Ok(merge),
             Some(Choice::Spend(spent)) => {

@@ -177,7 +177,7 @@ impl Wallet<'_> {
             );
         }
         self.client.put_taken_last(&mut held.own);
-        match held.select(amount, room) {
+        match self.select(&held, amount, room)? {
             Some(Choice::Spend(spent)) => self.confirm(spent).map(Choice::Spend),
             Some(merge @ Choice::Merge(_)) => Ok(merge),
             None if alone.is_empty() => Err(self.short(&held, amount)),

@@ -1,6 +1,6 @@
 //! What some keys hold of an asset, and why that does not pay an amount.
 
-use std::collections::{HashMap, HashSet, hash_map::Entry};
+use std::collections::{BTreeSet, HashMap, HashSet, hash_map::Entry};
 
 use cairn_ledger::transaction::build::Spend;
 
@@ -37,28 +37,51 @@ pub(crate) struct Holdings {
     pub(crate) in_escrow: u128,
 }
 
-impl Holdings {
-    /// The outputs for an amount. Shared ones are spent only if the own ones are too few.
-    pub(crate) fn select(&self, amount: Option<u64>, room: Room) -> Option<Choice> {
-        if amount.is_some_and(|amount| sum(&self.own) >= amount) {
-            select(&self.own, amount, room)
-        } else {
-            select(&[&self.own[..], &self.shared].concat(), amount, room)
+impl Wallet<'_> {
+    /// The outputs for an amount, or `None` if all are too few. Shared ones are spent only if the own ones are too few.
+    pub(crate) fn select(
+        &self,
+        held: &Holdings,
+        amount: Option<u64>,
+        room: Room,
+    ) -> Result<Option<Choice>> {
+        let shared = match amount.map(|amount| amount.saturating_sub(sum(&held.own))) {
+            Some(0) => Vec::new(),
+            Some(lacking) if lacking < sum(&held.shared) => self.only_pool(held, lacking)?,
+            _ => held.shared.clone(),
+        };
+        Ok(select(&[&held.own[..], &shared].concat(), amount, room))
+    }
+
+    /// The shared outputs of the only co-owners whose outputs cover the amount. Any other choice would guess whose
+    /// shares pay.
+    fn only_pool(&self, held: &Holdings, amount: u64) -> Result<Vec<Unspent>> {
+        let mut pools = HashMap::<BTreeSet<&PublicKey>, Vec<Unspent>>::new();
+        for output in &held.shared {
+            let co_owners = output.spend.owners.iter().filter(|key| !self.keys.contains(key));
+            pools.entry(co_owners.collect()).or_default().push(output.clone());
+        }
+        let mut covering = pools.into_values().filter(|pool| sum(pool) >= amount);
+        match (covering.next(), covering.next()) {
+            (Some(pool), None) => Ok(pool),
+            _ => Err(Error::from(PaymentError::CoOwnersAmbiguous {
+                keys: self.keys.to_vec(),
+                asset: self.asset,
+            })),
         }
     }
-}
 
-impl Wallet<'_> {
-    /// The outputs for an amount. A validator that lags could show a part as everything, or too little.
+    /// The outputs for an amount. A validator that lags could show a part as everything, too little, or only some of
+    /// the co-owners.
     pub(crate) fn holdings(
         &self,
         amount: Option<u64>,
         room: Room,
         min_height: Height,
     ) -> Result<Holdings> {
-        if amount.is_some() {
+        if let Some(wanted) = amount {
             let held = self.read(amount, room, min_height)?;
-            if held.select(amount, room).is_some() {
+            if sum(&held.own) >= wanted {
                 return Ok(held);
             }
         }
@@ -302,6 +325,43 @@ mod tests {
         assert_eq!(client.spendable(&keys, &asset).unwrap(), 100);
         assert_eq!(client.spendable_alone(keys[0], &asset).unwrap(), 100);
         assert_eq!(sum(&client.spendable_from_state(&keys, &asset).unwrap()), 100);
+    }
+
+    #[test]
+    fn a_payment_does_not_guess_whose_shared_outputs_pay() {
+        let asset = TransactionId([1; 32]);
+        let [payer, bob, carol] = [1, 2, 3].map(|seed| SigningKey::from_seed([seed; 32]).public());
+        let output = |index: u32, amount: u64, owners: &[PublicKey]| {
+            let subconditions = owners.iter().copied().map(Condition::Ed25519).collect();
+            let condition = Condition::Threshold { threshold: 1, subconditions };
+            let output = OutputReference { transaction: asset, index };
+            Unspent { asset, amount, spend: Spend { output, condition, owners: owners.to_vec() } }
+        };
+        let held = Holdings {
+            own: vec![output(0, 5, &[payer])],
+            shared: vec![
+                output(1, 30, &[payer, bob]),
+                output(2, 30, &[payer, carol]),
+                output(3, 20, &[carol, payer]),
+            ],
+            ..Holdings::default()
+        };
+        let stub = Stub::start(Vec::new());
+        let wallet = Wallet { client: &client_of(&[&stub]), keys: &[payer], asset };
+        let spent = |amount| match wallet.select(&held, amount, Room::beside(0, 1)) {
+            Ok(Some(Choice::Spend(spent))) => {
+                Some(Vec::from_iter(spent.iter().map(|it| it.spend.output.index)))
+            }
+            Ok(_) => Some(Vec::new()),
+            Err(_) => None,
+        };
+        assert_eq!(spent(Some(5)), Some(vec![0]));
+        assert_eq!(spent(Some(35)), None, "either co-owner's shares would pay");
+        assert_eq!(spent(Some(36)), Some(vec![0, 2, 3]));
+        assert_eq!(spent(Some(56)), None, "both would give an unknown part");
+        assert_eq!(spent(Some(85)), Some(vec![0, 1, 2, 3]));
+        assert_eq!(spent(None), Some(vec![0, 1, 2, 3]));
+        assert_eq!(spent(Some(86)), Some(Vec::new()));
     }
 
     #[test]

@@ -131,6 +131,11 @@ fn payment(error: &PaymentError) -> String {
         PaymentError::NeedsOthers { .. } => format!(
             "{error}. cairn tx prepare, with an --owner for each, makes a transaction that each signs alone"
         ),
+        PaymentError::CoOwnersAmbiguous { .. } => {
+            format!(
+                "{error}: cairn query outputs lists them with their owners, and --spend names them"
+            )
+        }
         PaymentError::OwnersAmbiguous { alone, .. } => format!("{error}: {}", spend_flags(alone)),
         PaymentError::Invalid(
             _,
