@@ -13,7 +13,7 @@ use cairn_client::{
 };
 
 use self::{
-    fields::{cosigners, files, merge_metadata, owners},
+    fields::{cosigners, deposit, files, merge_metadata, owners},
     refusal::{partly_known, refusal},
 };
 use super::{Answer, Outcome, Plan, only};
@@ -25,7 +25,8 @@ use crate::{
 };
 
 /// The fields of a transfer that belong to its whole transaction.
-const TRANSACTION_FIELDS: [&str; 5] = ["metadata", "seal", "cosigners", "files", "merge_metadata"];
+const TRANSACTION_FIELDS: [&str; 6] =
+    ["metadata", "seal", "cosigners", "deposit", "files", "merge_metadata"];
 
 /// What one account pays of one asset: one transaction.
 pub(super) struct Payment<'a> {
@@ -49,6 +50,8 @@ impl<'a> Payment<'a> {
         let signers = signer_fields(call, fields);
         let payer = call.signer(&signers, "from")?;
         let cosigners = cosigners(call, &signers, payer.public())?;
+        let transfer =
+            deposit(call, fields, payer.public())?.into_iter().fold(transfer, Transfer::spend);
         Ok(Self { payer, scale, transfer, cosigners, asset, fields: fields.clone() })
     }
 

@@ -26,6 +26,9 @@ pub(super) static ROUTES: &[Route] = &[
 pub(super) const COSIGNERS: Field =
     optional("cosigners", List(&Name(Signer)), "Further accounts that sign, to spend what they own jointly with `from`");
 #[rustfmt::skip]
+const DEPOSIT: Field =
+    optional("deposit", Id, "The transaction that has paid the joint amount to spend. It is needed if the signers could spend amounts with different further owners. What is left of the amount is then in the new transaction");
+#[rustfmt::skip]
 pub(super) const MERGE_METADATA: Field =
     optional("merge_metadata", FreeForm, "Only for a class that requires metadata: the metadata of the transactions by which the gateway first gathers the payer's small amounts. An erasure of the payment does not erase it");
 pub(super) const TO_JOINT: Field =
@@ -51,7 +54,7 @@ pub(super) const FILE: Schema = Schema { name: "AttachedFile", fields: &[
 const TRANSFER: Schema = Schema { name: "TransferRequest", fields: &[
     ASSET, PAYER, TO, TO_ADDRESS,
     required("amount", Amount, "The amount, in the decimals of the asset's class, or `everything`"),
-    METADATA, SEAL_FIELDS, TO_JOINT, COSIGNERS, FILES, MERGE_METADATA,
+    METADATA, SEAL_FIELDS, TO_JOINT, COSIGNERS, DEPOSIT, FILES, MERGE_METADATA,
 ]};
 
 #[rustfmt::skip]
@@ -61,7 +64,7 @@ const TRANSFER_GROUP: Schema = Schema { name: "TransferGroupRequest", fields: &[
 
 #[rustfmt::skip]
 const RETIRE: Schema = Schema { name: "RetireRequest", fields: &[
-    ASSET, PAYER, AMOUNT, METADATA, SEAL_FIELDS, COSIGNERS, FILES, MERGE_METADATA,
+    ASSET, PAYER, AMOUNT, METADATA, SEAL_FIELDS, COSIGNERS, DEPOSIT, FILES, MERGE_METADATA,
 ]};
 
 const OWNER: Field = required("from", Name(Signer), "The account that owns what is retired");
@@ -75,7 +78,7 @@ const PARTS: Field = required(
 
 #[rustfmt::skip]
 const SPLIT: Schema = Schema { name: "SplitRequest", fields: &[
-    ASSET, OWNER, AMOUNT, PARTS, PARTS_ISSUER, METADATA, SEAL_FIELDS, COSIGNERS, MERGE_METADATA,
+    ASSET, OWNER, AMOUNT, PARTS, PARTS_ISSUER, METADATA, SEAL_FIELDS, COSIGNERS, DEPOSIT, MERGE_METADATA,
 ]};
 
 #[rustfmt::skip]
@@ -84,8 +87,10 @@ const MERGE: Schema = Schema { name: "MergeRequest", fields: &[
     OWNER, PARTS, PARTS_ISSUER, COSIGNERS,
 ]};
 
-const PARENT: Schema =
-    Schema { name: "Parent", fields: &[ASSET, AMOUNT, METADATA, SEAL_FIELDS, MERGE_METADATA] };
+const PARENT: Schema = Schema {
+    name: "Parent",
+    fields: &[ASSET, AMOUNT, METADATA, SEAL_FIELDS, DEPOSIT, MERGE_METADATA],
+};
 
 #[rustfmt::skip]
 const PART: Schema = Schema { name: "Part", fields: &[

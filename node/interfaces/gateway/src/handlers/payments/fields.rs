@@ -1,9 +1,9 @@
-//! Reads the fields that payments and creations share: owners, cosigners, files and the metadata of merges.
+//! Reads the fields that payments and creations share: owners, cosigners, deposits, files and the metadata of merges.
 
 use std::sync::Arc;
 
 use cairn_client::{
-    Condition, ErrorCode, PublicKey, SigningKey,
+    Condition, ErrorCode, OutputReference, PublicKey, SigningKey,
     ledger::{
         ids::Hash,
         json::Value,
@@ -11,6 +11,7 @@ use cairn_client::{
         terms::File,
     },
 };
+use tokio::task::block_in_place;
 
 use crate::{call::Call, handlers::TO, rejection::Rejection, schema::Fields};
 
@@ -51,6 +52,37 @@ pub(super) fn owners(call: &Call<'_>, fields: &Fields<'_>) -> Result<Condition, 
     let why = "is missing, and so are `to_address` and `to_joint`";
     optional_owners(call, fields)?
         .ok_or_else(|| fields.rejection("to", ErrorCode::FieldMissing, why))
+}
+
+/// The joint outputs of the payer in the transaction that the field `deposit` names. There are none without that field.
+pub(super) fn deposit(
+    call: &Call<'_>,
+    fields: &Fields<'_>,
+    payer: PublicKey,
+) -> Result<Vec<OutputReference>, Rejection> {
+    if !fields.has("deposit") {
+        return Ok(Vec::new());
+    }
+    let transaction = fields.id("deposit")?;
+    let made = block_in_place(|| call.ledger.having(&transaction)?.transaction(&transaction));
+    let made = made.map_err(|error| Rejection::from(error).in_field(&fields.path("deposit")))?;
+    let holds = Vec::from_iter(made.terms().iter().flat_map(|it| &it.escrow).map(|it| it.output));
+    let joint = Vec::from_iter((0..).zip(made.outputs()).filter(|(index, output)| {
+        output.public_keys.len() > 1
+            && output.public_keys.contains(&payer)
+            && !holds.contains(index)
+    }));
+    let why = if joint.is_empty() {
+        "has paid nothing that `from` owns jointly"
+    } else if joint.iter().any(|(_, output)| output.condition != joint[0].1.condition) {
+        "has paid several sets of joint owners, so it does not say whose amount pays"
+    } else {
+        return Ok(joint
+            .iter()
+            .map(|&(index, _)| OutputReference { transaction, index })
+            .collect());
+    };
+    Err(fields.rejection("deposit", ErrorCode::FieldValue, why))
 }
 
 /// The keys of the field `cosigners`.

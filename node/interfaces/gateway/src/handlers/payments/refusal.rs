@@ -50,6 +50,10 @@ pub(super) fn refusal<'a>(call: &Call<'a>, payments: &[Fields<'a>], error: Error
             let field = find(keys, asset).map(|fields| signer_fields(call, fields));
             in_field_of(Rejection::own(COSIGNERS_MISSING, why), field.as_ref(), "cosigners")
         }
+        PaymentError::CoOwnersAmbiguous { keys, asset } => {
+            let why = "the signers can spend joint amounts with different further owners: name the one that pays in `deposit`";
+            in_field_of(Rejection::own(NOT_POSSIBLE, why), find(keys, asset), "deposit")
+        }
         PaymentError::PayerOwnsNothing(_) => {
             let why = "`from` owns none of the shares that its `cosigners` can spend";
             let field = sole.map(|fields| signer_fields(call, fields));
