@@ -79,6 +79,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         Command::Add { file, recovery } => {
             let mut trust = read_to_extend(file)?;
             for recovery in recovery {
+                check_after_checkpoint(&trust, recovery)?;
                 trust.add_recovery(*recovery).map_err(|why| Failure::general(why).advise("if the file is wrong, delete that entry of `recoveries` in it, or make it anew with `cairn trust new`"))?;
             }
             write(file, &trust, Draft::publish)?;
@@ -98,7 +99,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             validators.check(&trust)?;
             let mut printed = printed(&trust, &validators.urls());
             if let Some(new) = trust.checkpoint().filter(|_| trust != before) {
-                let kept = file.with_added_extension(format!("before-{}", new.block.height));
+                let kept = place_of_earlier(file, new.block.height, &before);
                 write(&kept, &before, Draft::publish)?;
                 printed.table += &format!(
                     "\nReceipts up to the checkpoint may need the earlier file, which is now {}.\n",
@@ -116,6 +117,33 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             Ok(printed(&trust, &validators.urls()))
         }
     }
+}
+
+/// A file with a checkpoint names every recovery before it. So a further one there has abandoned the checkpoint's block,
+/// and a file with both would fit no chain.
+fn check_after_checkpoint(trust: &Trust, recovery: &BlockReference) -> Result<(), Failure> {
+    let checkpoint = trust.checkpoint().map(|it| it.block.height);
+    match checkpoint.filter(|height| *height >= recovery.height) {
+        Some(height) if !trust.recoveries().contains(recovery) => Err(Failure::general(format!(
+            "the recovery at height {} has abandoned the file's checkpoint at height {height}",
+            recovery.height
+        ))
+        .advise(
+            "keep this file as evidence, and add the recovery to a new one from `cairn trust new`",
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Where the file from before a checkpoint is kept. Heights repeat after a recovery, and each earlier file is evidence.
+fn place_of_earlier(file: &Path, height: u64, earlier: &Trust) -> PathBuf {
+    let mut place = file.with_added_extension(format!("before-{height}"));
+    let mut number = 1;
+    while place.exists() && !read(&place).is_ok_and(|(kept, _)| kept == *earlier) {
+        number += 1;
+        place = file.with_added_extension(format!("before-{height}-{number}"));
+    }
+    place
 }
 
 /// Reads a trust file or a genesis. Returns its text too.
