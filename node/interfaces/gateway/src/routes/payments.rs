@@ -68,8 +68,11 @@ const RETIRE: Schema = Schema { name: "RetireRequest", fields: &[
 ]};
 
 const OWNER: Field = required("from", Name(Signer), "The account that owns what is retired");
-const PARTS_ISSUER: Field =
-    optional("issuer", Name(Signer), "The account that creates the parts; by default `from`");
+const PARTS_ISSUER: Field = optional(
+    "issuer",
+    Name(Signer),
+    "The account that creates the parts, which must be an issuer of their class; by default `from`",
+);
 const PARTS: Field = required(
     "parts",
     List(&Object(&PART)),

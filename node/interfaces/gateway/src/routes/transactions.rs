@@ -31,7 +31,7 @@ const TRANSACTION: Schema = Schema { name: "Transaction", fields: &[
     TRANSACTION_ID, ASSET_ID,
     required("operation", Text,                   "Such as `CREATE` or `TRANSFER`"),
     HEIGHT,
-    required("signers",   TEXTS,                  "The addresses that pay, or the issuer of a creation"),
+    required("signers",   TEXTS,                  "The issuer of a creation, or the owners of what is spent. Of a joint amount these are all owners, although fewer may have signed"),
     required("outputs",   List(&Object(&OUTPUT)), "Who gets how much, including the change that returns to the payer"),
     optional("data",      FreeForm,               "The data of a creation; left out in a history"),
     SHOWN_METADATA, ERASED,
