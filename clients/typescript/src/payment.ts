@@ -21,7 +21,7 @@ import { confirm, type Held, holdings } from './outputs.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.js'
-import { change, fitting, roomBeside, select } from './selection.js'
+import { byCoOwners, change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
 import { checkFormerKeys, hasFormerKeys } from './successors.js'
@@ -209,12 +209,12 @@ export class Payment {
       }
       if (sum(all) >= amount) return taken(select(all, amount, room))
     }
-    // A validator that lags could show a part as everything, or too little.
+    // A validator that lags could show a part as everything, too little, or only some of the co-owners.
     await client.currentHeight()
     const covers = (own: Unspent[]) => amount !== undefined && sum(fitting(own, room)) >= amount
     const { own, shared } = await read(client, asset, keys, covers, this.height)
     if (own.length + shared.length === 0) await unlessStoreUnavailable(creation(client, asset))
-    const held = this.#enough(amount && sum(own) >= amount ? own : [...own, ...shared])
+    const held = this.#enough([...own, ...(amount ? this.#sharedFor(amount - sum(own), shared) : shared)])
     return taken(select(held, amount ?? sum(held), room))
   }
 
@@ -256,6 +256,16 @@ export class Payment {
 
   #sharesFor(everything: bigint): Share[] {
     return this.amount ? this.#shares : this.#shares.map(({ to }) => ({ to, amount: everything }))
+  }
+
+  /** A part of the shared outputs pays only if one set of co-owners alone can cover what the own ones lack. */
+  #sharedFor(lacking: bigint, shared: Unspent[]): Unspent[] {
+    if (lacking <= 0n) return []
+    if (lacking >= sum(shared)) return shared
+    const [pool, other] = byCoOwners(shared, this.keys).filter((it) => sum(it) >= lacking)
+    if (pool && !other) return pool
+    const cause = `${this.keys.join(', ')} can spend asset ${this.transfer.asset} from outputs with different further owners`
+    throw new PaymentError(`${cause}: say whose shares pay by naming the outputs in spend`, { code: 'AMBIGUOUS' })
   }
 
   #enough(held: Unspent[]): Unspent[] {

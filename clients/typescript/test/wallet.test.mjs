@@ -92,6 +92,25 @@ test('the command and the library share offers and prepared transactions', async
   await client.send(new Signed(await cairn(`tx sign joint.json --key ${b.file}`)))
 })
 
+test('a payment does not guess whose shared outputs pay', async () => {
+  const [{ wallet, asset, owner }, bob, carol] = [await account(85n), newOwner(), newOwner()]
+  const withOwner = (other, amount) => ({ to: { threshold: 1, of: [owner, other] }, amount })
+  const shares = [withOwner(bob, 30n), withOwner(carol, 30n), withOwner(carol, 20n)]
+  const { id } = await wallet.transfer({ asset, shares })
+  const payment = (amount) => ({ asset, to: newOwner(), amount })
+  const spent = async (amount) =>
+    (await client.prepareTransfer(payment(amount), [owner])).fields.inputs.map((it) => it.fulfills.output_index)
+  await assert.rejects(wallet.transfer(payment(35n)), { name: 'PaymentError', code: 'AMBIGUOUS' })
+  await assert.rejects(spent(56n), { code: 'AMBIGUOUS' })
+  await assert.rejects(spent(86n), { code: 'INSUFFICIENT' })
+  assert.deepEqual(await spent(5n), [3])
+  assert.deepEqual(await spent(36n), [3, 1, 2])
+  assert.deepEqual(await spent(85n), [3, 0, 1, 2])
+  assert.deepEqual(await spent('everything'), [3, 0, 1, 2])
+  await wallet.transfer({ ...payment(30n), spend: [{ transaction_id: id, output_index: 0 }] })
+  await wallet.transfer(payment(35n))
+})
+
 test('outputs that do not fit into one transaction are merged', async () => {
   const { wallet, asset } = await account(...Array(40).fill(1n))
   await wallet.transfer({ asset, to: newOwner(), amount: 39n, metadata: { padding: 'x'.repeat(48_000) } })
