@@ -37,8 +37,8 @@ class Wallet:
     def choose(self, amount: int | None, *, shuffle: bool = False) -> Flow[list[Unspent]]:
         """The oldest outputs for an amount, or else the largest, which may not fit either. None takes all."""
         held = [] if amount is None else (yield from self.holdings(amount))
-        if amount is None or total(held) < amount:
-            # A validator that lags could show a part as everything, or too little.
+        if amount is None or total([it for it in held if self._is_own(it)]) < amount:
+            # A validator that lags could show a part as everything, too little, or only some of the co-owners.
             yield from self.session.current_height()
             held = yield from self.holdings(amount)
         amount = amount or total(held) or 1
@@ -53,6 +53,7 @@ class Wallet:
             )
         if shuffle and len(self.keys) == 1:
             random.shuffle(held)
+        held = self._candidates(held, amount)
         chosen = self._reserve(held, amount) if self.reserves else self._pick(held, amount)
         yield from self.confirm(chosen)
         return chosen
@@ -182,9 +183,23 @@ class Wallet:
                 query["cursor"], limit = page["next_cursor"], _PAGE
         return list(held.values())
 
+    def _candidates(self, held: list[Unspent], amount: int) -> list[Unspent]:
+        """The own outputs, then shared ones for the rest: all, or those of the only co-owners who can cover it."""
+        pools: dict[frozenset[str], list[Unspent]] = {}
+        for it in held:
+            pools.setdefault(frozenset(keys_of(it.condition)).difference(self.keys), []).append(it)
+        own = pools.pop(frozenset(), [])
+        if total(own) >= amount:
+            return own
+        if total(held) == amount:
+            return own + [it for it in held if not self._is_own(it)]
+        enough = [pool for pool in pools.values() if total(own) + total(pool) >= amount]
+        if len(enough) != 1:
+            cause = f"{'+'.join(self.keys)} can spend {self.asset} from outputs with different further owners"
+            raise PaymentError(f"{cause}: say whose shares pay by naming the outputs in `spend`", "AMBIGUOUS")
+        return own + enough[0]
+
     def _pick(self, held: list[Unspent], amount: int) -> list[Unspent]:
-        own = [it for it in held if self._is_own(it)]
-        held = own if total(own) >= amount else own + [it for it in held if not self._is_own(it)]
         chosen = covering(held, amount)
         if self.fitting(chosen) != chosen:
             chosen = covering(sorted(held, key=lambda it: -it.amount), amount)
@@ -196,8 +211,7 @@ class Wallet:
         with taken.lock:
             chosen = self._pick(held, amount)
             free = self._pick([it for it in held if it.output not in taken], amount)
-            is_as_good = all(map(self._is_own, free)) or not all(map(self._is_own, chosen))
-            if total(free) >= amount and self.fitting(free) == free and is_as_good:
+            if total(free) >= amount and self.fitting(free) == free:
                 chosen = free
             for it in chosen:
                 taken.put(it.output, True)
