@@ -99,7 +99,7 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             validators.check(&trust)?;
             let mut printed = printed(&trust, &validators.urls());
             if let Some(new) = trust.checkpoint().filter(|_| trust != before) {
-                let kept = place_of_earlier(file, new.block.height, &before);
+                let kept = place_of_earlier(file, new.block.height.0, &before);
                 write(&kept, &before, Draft::publish)?;
                 printed.table += &format!(
                     "\nReceipts up to the checkpoint may need the earlier file, which is now {}.\n",
