@@ -165,6 +165,10 @@ fn a_recovery_counts_once_the_trust_file_names_it() {
         assert_eq!(run(&shell, line)["recoveries"][0]["block_id"], recoveries[0]["block_id"]);
     }
     assert!(shell.says(&lines[0].split(' ').collect::<Vec<_>>()).contains(&recovery));
+
+    // A recovery that the file already names has not abandoned a later checkpoint.
+    let made = run(&shell, "trust checkpoint trust.json --own");
+    assert_eq!(run(&shell, &add)["fingerprint"], made["fingerprint"]);
 }
 
 /// Changes the power of the first validator by an election.
@@ -285,6 +289,34 @@ fn empty(node: &Node) {
     fs::create_dir(node.data()).unwrap();
 }
 
+/// A trust file takes no recovery that abandons its checkpoint, and no checkpoint overwrites an
+/// earlier file. The chain has at least seven blocks.
+fn trust_files_stay_whole(shell: &Shell) {
+    let checkpoint =
+        |height: u64| run(shell, &format!("trust checkpoint audit.json --own --height {height}"));
+    let shown = |file: &str| run(shell, &format!("trust show {file}"));
+    let new = run(shell, "trust new audit.json --genesis genesis.json");
+    let at_seven = checkpoint(7);
+    let at_six = checkpoint(6);
+    checkpoint(7);
+    assert_eq!(shown("audit.json.before-7")["fingerprint"], new["fingerprint"]);
+    assert_eq!(shown("audit.json.before-7-2")["fingerprint"], at_six["fingerprint"]);
+
+    // A file with the same content gets no second copy.
+    checkpoint(6);
+    checkpoint(7);
+    assert!(!shell.home.join("audit.json.before-6-2").exists());
+    assert!(!shell.home.join("audit.json.before-7-3").exists());
+
+    let add = |height: u64| format!("trust add audit.json --recovery {height}:{}", "ab".repeat(32));
+    for height in [6, 7] {
+        let said = fails(shell, &add(height));
+        assert!(said.contains("has abandoned the file's checkpoint at height 7"), "{said}");
+    }
+    assert_eq!(shown("audit.json")["fingerprint"], at_seven["fingerprint"]);
+    assert_eq!(run(shell, &add(8))["recoveries"][0]["height"], 8);
+}
+
 #[test]
 fn a_chain_that_misses_the_checkpoint_is_neither_restored_nor_joined() {
     run_in_simulator!();
@@ -300,6 +332,8 @@ fn a_chain_that_misses_the_checkpoint_is_neither_restored_nor_joined() {
     assert!(fails(&shell, "trust check trust.json").contains("another block"));
     let receipt = fs::read_to_string(shell.home.join("receipt.json")).unwrap();
     assert!(text(&verdict(&federation.nodes[0], &receipt), "reason").contains("another block"));
+
+    trust_files_stay_whole(&shell);
 
     let joiner = &mut federation.nodes[3];
     until("it has the branch", || joiner.height().filter(|height| *height >= 12));
