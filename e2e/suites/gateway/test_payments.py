@@ -200,6 +200,55 @@ class Payments(unittest.TestCase):
         self.api.post("transfers", payment | {"amount": "everything"})
         self.assertEqual(self.api.balances(asset, "b", "d"), ["7", "3"])
 
+    def with_deposits(self, **amounts: str) -> tuple[Json, list[str]]:
+        """A release without an amount, and what each buyer has paid jointly to itself, the seller and the arbiter."""
+        asset, deposits = self.api.create("mint", "1000"), []
+        for buyer, amount in amounts.items():
+            self.api.post("transfers", {"asset": asset, "from": "mint", "to": buyer, "amount": amount})
+            owners = {"accounts": [buyer, "seller", "arbiter"], "threshold": 2}
+            paid = self.api.post("transfers", {"asset": asset, "from": buyer, "to_joint": owners, "amount": amount})
+            deposits.append(paid["transaction_id"])
+        return {"asset": asset, "from": "seller", "cosigners": ["arbiter"], "to": "seller"}, deposits
+
+    def joint(self, payment: Json, *names: str) -> list[str]:
+        return [self.balance(payment["asset"], it).get("joint", "0") for it in names]
+
+    def test_a_release_does_not_guess_whose_deposit_pays(self) -> None:
+        release, _ = self.with_deposits(b2="30", b3="30")
+        for amount in ("10", "30", "45"):
+            self.refused("transfers", release | {"amount": amount}, 409, "NOT_POSSIBLE", "deposit")
+        self.refused("transfers", release | {"amount": "61"}, 409, "INSUFFICIENT_FUNDS", "amount")
+        self.assertEqual(self.joint(release, "b2", "b3"), ["30", "30"])
+
+    def test_a_deposit_is_released_or_refunded_once(self) -> None:
+        release, (of_b2, of_b3) = self.with_deposits(b2="30", b3="30")
+        release |= {"deposit": of_b3, "amount": "30"}
+        self.once("transfers", release, {"deposit": of_b2})
+        self.assertEqual(self.api.ask("POST", "transfers", release).problem[:2], (409, "DOUBLE_SPEND"))
+        self.assertEqual(self.joint(release, "b2", "b3"), ["30", "0"])
+        refund = release | {"from": "b2", "to": "b2", "deposit": of_b2, "amount": "everything"}
+        self.refused("transfers", refund | {"deposit": of_b3}, 400, "FIELD_VALUE", "deposit")
+        self.assertEqual(*(self.api.post("transfers", refund, "refund") for _ in range(2)))
+        self.assertEqual(self.api.balances(release["asset"], "seller", "b2", "b3"), ["30", "30", "0"])
+
+    def test_the_rest_of_a_deposit_is_in_the_transaction_that_releases_a_part(self) -> None:
+        release, (_, of_b3) = self.with_deposits(b2="50", b3="30")
+        self.refused("transfers", release | {"deposit": of_b3, "amount": "31"}, 409, "INSUFFICIENT_FUNDS", "amount")
+        part = self.once("transfers", release | {"deposit": of_b3, "amount": "10"}, {"amount": "11"})
+        self.assertEqual(self.joint(release, "b2", "b3"), ["50", "20"])
+        self.api.post("transfers", release | {"deposit": part["transaction_id"], "to": "b3", "amount": "everything"})
+        self.assertEqual(self.api.balances(release["asset"], "seller", "b3"), ["10", "20"])
+        self.assertEqual(self.joint(release, "b2", "b3"), ["50", "0"])
+
+    def test_an_atomic_list_releases_several_deposits(self) -> None:
+        release, (of_b2, of_b3) = self.with_deposits(b2="50", b3="30")
+        transfers = [release | {"deposit": of_b2, "amount": "10"}, release | {"deposit": of_b3, "amount": "30"}]
+        self.refused("transfer-groups", {"transfers": transfers}, 400, "FIELD_VALUE", "transfers[1].deposit")
+        both = {"atomic": True, "writes": [{"transfer": it} for it in transfers]}
+        first, again = (self.api.post("writes", both, "both")["items"] for _ in range(2))
+        self.assertEqual(again, [it | {"replayed": True} for it in first])
+        self.assertEqual(self.joint(release, "b2", "b3"), ["40", "0"])
+
     def test_a_group_names_the_transfer_that_lacks_funds_in_its_decimals(self) -> None:
         points, euros = self.api.create("ann", "5"), self.api.create("mint", "2", **self.declare("eur", decimals=2))
         transfers = [
