@@ -1,6 +1,6 @@
 //! Holds and reversals.
 
-use super::*;
+use super::{payments::DEPOSIT, *};
 use crate::handlers::{holds, payments};
 
 #[rustfmt::skip]
@@ -37,7 +37,7 @@ const REVERSAL: Schema = Schema { name: "ReversalRequest", fields: &[
 const HOLD: Schema = Schema { name: "HoldRequest", fields: &[
     ASSET, PAYER, TO, TO_ADDRESS, AMOUNT,
     required("until", Time, "The deadline. Before the deadline, the receiver can capture or cancel the hold. From then on, the payer can cancel it"),
-    METADATA, SEAL_FIELDS,
+    METADATA, SEAL_FIELDS, DEPOSIT,
 ]};
 
 #[rustfmt::skip]

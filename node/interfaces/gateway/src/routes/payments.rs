@@ -26,7 +26,7 @@ pub(super) static ROUTES: &[Route] = &[
 pub(super) const COSIGNERS: Field =
     optional("cosigners", List(&Name(Signer)), "Further accounts that sign, to spend what they own jointly with `from`");
 #[rustfmt::skip]
-const DEPOSIT: Field =
+pub(super) const DEPOSIT: Field =
     optional("deposit", Id, "The transaction that has paid the joint amount to spend. It is needed if the signers could spend amounts with different further owners. What is left of the amount is then in the new transaction");
 #[rustfmt::skip]
 pub(super) const MERGE_METADATA: Field =
