@@ -93,7 +93,7 @@ pub struct RunningMembers<'a> {
 impl RunningMembers<'_> {
     /// Checks that the validators which vote now are a quorum after a change. A new one counts if it is
     /// connected and has the consensus key of the change, and one that moves if its new address
-    /// answers. One that gets another consensus key does not count.
+    /// answers. One that gets another key does not count, because it votes again only after a restart.
     ///
     /// # Errors
     /// A sentence that names the validators whose votes would be missing.
@@ -107,7 +107,9 @@ impl RunningMembers<'_> {
             // An election that changes neither keys nor power is about the address.
             Some(old) if old == change => false,
             Some(old) => {
-                old.consensus_key == validator.consensus_key && self.voting.contains(&old.name)
+                (old.consensus_key, old.member_key)
+                    == (validator.consensus_key, validator.member_key)
+                    && self.voting.contains(&old.name)
             }
             None => self.joining.get(&validator.name) == Some(&validator.consensus_key),
         };
@@ -129,6 +131,10 @@ impl RunningMembers<'_> {
             }
             _ if moves => format!(
                 "{address} has to answer first. Or give the last vote with --force, and then move it there: until then no block is decided"
+            ),
+            _ if missing.iter().all(|it| self.voting.contains(&it.name)) => format!(
+                "no block would be decided until {} restarts with the new key, so add a validator first",
+                change.name
             ),
             _ => "start or remove them first".to_owned(),
         };
@@ -323,8 +329,12 @@ mod tests {
         };
         let before =
             [("a", 1), ("b", 2), ("c", 3), ("d", 4)].map(|(name, key)| validator(name, key, 1));
+        let rotated =
+            Validator { member_key: validator("d", 9, 1).member_key, ..validator("d", 4, 1) };
         #[rustfmt::skip]
         let table = [
+            ("abcd", "",  rotated.clone(),      "",     "all vote, one gets a new member key"),
+            ("abd",  "",  rotated,              "c, d", "one is down, another gets a new member key"),
             ("abcd", "",  validator("d", 4, 0), "",     "all vote, one leaves"),
             ("abd",  "",  validator("d", 4, 0), "c:",   "one is down, another leaves"),
             ("abd",  "",  validator("c", 3, 0), "",     "the one that is down leaves"),
