@@ -68,7 +68,7 @@ export function splitKey(url: string): [string, string?] {
 }
 
 export function lackOfKeys(urls: readonly string[]): string {
-  return `the API key for ${urls.join(', ')} is missing or was refused: give a valid one as URL=KEY`
+  return `the API key for ${urls.join(', ')} is missing or was refused: give one with the needed right as URL=KEY`
 }
 
 function isClear(url: string): boolean {

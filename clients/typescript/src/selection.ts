@@ -1,6 +1,5 @@
 // Chooses the outputs that a payment spends, and computes its change.
 import { keysOf, uriOf } from './conditions.js'
-import type { PublicKey } from './keys.js'
 import { AMOUNT_MAX, type Share, type Unspent } from './transaction.js'
 
 /** The approximate size of an input or output for each of its owners. */
@@ -51,18 +50,6 @@ export function mergeable(outputs: Unspent[], room: number): Unspent[] | undefin
   const uris = outputs.map((it) => uriOf(it.to))
   const equals = [...new Set(uris)].map((uri) => outputs.filter((_, at) => uris[at] === uri))
   return equals.map((it) => fitting(it, room)).find((it) => it.length > 1)
-}
-
-/** One list for each set of owners beside these keys. */
-export function byCoOwners(outputs: Unspent[], keys: PublicKey[]): Unspent[][] {
-  const pools = new Map<string, Unspent[]>()
-  for (const output of outputs) {
-    const name = [...new Set(keysOf(output.to).filter((it) => !keys.includes(it)))].sort().join()
-    const pool = pools.get(name) ?? []
-    pool.push(output)
-    pools.set(name, pool)
-  }
-  return [...pools.values()]
 }
 
 /** The first outputs that together have the amount. */

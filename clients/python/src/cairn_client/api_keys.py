@@ -71,7 +71,7 @@ def local_host(url: str) -> str | None:
 
 
 def lack_of_keys(urls: Sequence[str]) -> str:
-    return f"the API key for {', '.join(urls)} is missing or was refused: give a valid one as URL=KEY"
+    return f"the API key for {', '.join(urls)} is missing or was refused: give one with the needed right as URL=KEY"
 
 
 def _normalized(url: str) -> str:

@@ -98,7 +98,9 @@ impl fmt::Debug for ApiKeys {
 /// The cause and the remedy for URLs that deny a client.
 pub(crate) fn lack_of_keys(urls: &[String]) -> String {
     let urls = urls.join(", ");
-    format!("the API key for {urls} is missing or was refused: give a valid one as URL=KEY")
+    format!(
+        "the API key for {urls} is missing or was refused: give one with the needed right as URL=KEY"
+    )
 }
 
 /// Whether a text is a key without a URL.
