@@ -51,12 +51,10 @@ def test_a_payment_does_not_guess_whose_shared_outputs_pay(monkeypatch, reserves
         return [it.output.output_index for it in chosen]
 
     assert spent(5) == [3]
-    for amount in (35, 56):
+    for amount in (35, 55, 56):
         with pytest.raises(PaymentError, match="different further owners") as refusal:
             spent(amount)
         assert refusal.value.code == "AMBIGUOUS"
-    assert spent(55) == [3, 1, 2]
-    assert spent(55) == [3, 1, 2], "a draft does not turn to Bob's output because Carol's are reserved"
     assert spent(85) == spent(None) == [3, 0, 1, 2]
     with pytest.raises(Insufficient):
         spent(86)

@@ -21,7 +21,7 @@ import { confirm, type Held, holdings } from './outputs.js'
 import { Prepared } from './prepared.js'
 import { Protection } from './protection.js'
 import { creation, type Made, madeOutputs, type Reads, unproven } from './reads.js'
-import { byCoOwners, change, fitting, roomBeside, select } from './selection.js'
+import { change, fitting, roomBeside, select } from './selection.js'
 import type { Sent } from './sending.js'
 import type { Signed } from './signed.js'
 import { checkFormerKeys, hasFormerKeys } from './successors.js'
@@ -214,7 +214,7 @@ export class Payment {
     const covers = (own: Unspent[]) => amount !== undefined && sum(fitting(own, room)) >= amount
     const { own, shared } = await read(client, asset, keys, covers, this.height)
     if (own.length + shared.length === 0) await unlessStoreUnavailable(creation(client, asset))
-    const held = this.#enough([...own, ...(amount ? this.#sharedFor(amount - sum(own), shared) : shared)])
+    const held = this.#enough(this.#candidates({ own, shared }))
     return taken(select(held, amount ?? sum(held), room))
   }
 
@@ -258,12 +258,13 @@ export class Payment {
     return this.amount ? this.#shares : this.#shares.map(({ to }) => ({ to, amount: everything }))
   }
 
-  /** A part of the shared outputs pays only if one set of co-owners alone can cover what the own ones lack. */
-  #sharedFor(lacking: bigint, shared: Unspent[]): Unspent[] {
-    if (lacking <= 0n) return []
-    if (lacking >= sum(shared)) return shared
-    const [pool, other] = byCoOwners(shared, this.keys).filter((it) => sum(it) >= lacking)
-    if (pool && !other) return pool
+  /** The own outputs, and the shared ones if needed. A part of those pays only if all joint outputs have the same owners. */
+  #candidates({ own, shared }: Held): Unspent[] {
+    const { amount } = this
+    if (amount && sum(own) >= amount) return own
+    const all = [...own, ...shared]
+    const owners = all.map((it) => [...new Set(keysOf(it.to))].sort()).filter((it) => it.length > 1)
+    if (!amount || amount >= sum(all) || new Set(owners.map((it) => it.join())).size <= 1) return all
     const cause = `${this.keys.join(', ')} can spend asset ${this.transfer.asset} from outputs with different further owners`
     throw new PaymentError(`${cause}: say whose shares pay by naming the outputs in spend`, { code: 'AMBIGUOUS' })
   }

@@ -104,7 +104,7 @@ test('a payment does not guess whose shared outputs pay', async () => {
   await assert.rejects(spent(56n), { code: 'AMBIGUOUS' })
   await assert.rejects(spent(86n), { code: 'INSUFFICIENT' })
   assert.deepEqual(await spent(5n), [3])
-  assert.deepEqual(await spent(36n), [3, 1, 2])
+  await assert.rejects(spent(36n), { code: 'AMBIGUOUS' })
   assert.deepEqual(await spent(85n), [3, 0, 1, 2])
   assert.deepEqual(await spent('everything'), [3, 0, 1, 2])
   await wallet.transfer({ ...payment(30n), spend: [{ transaction_id: id, output_index: 0 }] })

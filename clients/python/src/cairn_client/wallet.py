@@ -184,20 +184,15 @@ class Wallet:
         return list(held.values())
 
     def _candidates(self, held: list[Unspent], amount: int) -> list[Unspent]:
-        """The own outputs, then shared ones for the rest: all, or those of the only co-owners who can cover it."""
-        pools: dict[frozenset[str], list[Unspent]] = {}
-        for it in held:
-            pools.setdefault(frozenset(keys_of(it.condition)).difference(self.keys), []).append(it)
-        own = pools.pop(frozenset(), [])
+        """The own outputs, and the shared ones if needed. A part of those pays only if all joint outputs have the same owners."""
+        own = [it for it in held if self._is_own(it)]
         if total(own) >= amount:
             return own
-        if total(held) == amount:
-            return own + [it for it in held if not self._is_own(it)]
-        enough = [pool for pool in pools.values() if total(own) + total(pool) >= amount]
-        if len(enough) != 1:
+        owners = {frozenset(keys_of(it.condition)) for it in held}
+        if amount < total(held) and sum(len(it) > 1 for it in owners) > 1:
             cause = f"{'+'.join(self.keys)} can spend {self.asset} from outputs with different further owners"
             raise PaymentError(f"{cause}: say whose shares pay by naming the outputs in `spend`", "AMBIGUOUS")
-        return own + enough[0]
+        return own + [it for it in held if not self._is_own(it)]
 
     def _pick(self, held: list[Unspent], amount: int) -> list[Unspent]:
         chosen = covering(held, amount)

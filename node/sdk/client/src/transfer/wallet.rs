@@ -39,36 +39,24 @@ pub(crate) struct Holdings {
 
 impl Wallet<'_> {
     /// The outputs for an amount, or `None` if all are too few. Shared ones are spent only if the own ones are too few.
+    /// A part of them is spent only if all joint outputs have the same owners, because it would guess whose shares pay.
     pub(crate) fn select(
         &self,
         held: &Holdings,
         amount: Option<u64>,
         room: Room,
     ) -> Result<Option<Choice>> {
-        let shared = match amount.map(|amount| amount.saturating_sub(sum(&held.own))) {
-            Some(0) => Vec::new(),
-            Some(lacking) if lacking < sum(&held.shared) => self.only_pool(held, lacking)?,
-            _ => held.shared.clone(),
-        };
-        Ok(select(&[&held.own[..], &shared].concat(), amount, room))
-    }
-
-    /// The shared outputs of the only co-owners whose outputs cover the amount. Any other choice would guess whose
-    /// shares pay.
-    fn only_pool(&self, held: &Holdings, amount: u64) -> Result<Vec<Unspent>> {
-        let mut pools = HashMap::<BTreeSet<&PublicKey>, Vec<Unspent>>::new();
-        for output in &held.shared {
-            let co_owners = output.spend.owners.iter().filter(|key| !self.keys.contains(key));
-            pools.entry(co_owners.collect()).or_default().push(output.clone());
+        if amount.is_some_and(|amount| sum(&held.own) >= amount) {
+            return Ok(select(&held.own, amount, room));
         }
-        let mut covering = pools.into_values().filter(|pool| sum(pool) >= amount);
-        match (covering.next(), covering.next()) {
-            (Some(pool), None) => Ok(pool),
-            _ => Err(Error::from(PaymentError::CoOwnersAmbiguous {
-                keys: self.keys.to_vec(),
-                asset: self.asset,
-            })),
+        let all = [&held.own[..], &held.shared].concat();
+        let owners = all.iter().map(|output| BTreeSet::from_iter(&output.spend.owners));
+        let joint = BTreeSet::from_iter(owners.filter(|owners| owners.len() > 1));
+        if joint.len() > 1 && amount.is_some_and(|amount| amount < sum(&all)) {
+            let keys = self.keys.to_vec();
+            return Err(PaymentError::CoOwnersAmbiguous { keys, asset: self.asset }.into());
         }
+        Ok(select(&all, amount, room))
     }
 
     /// The outputs for an amount. A validator that lags could show a part as everything, too little, or only some of
@@ -249,6 +237,36 @@ impl Wallet<'_> {
     }
 }
 
+impl Client {
+    /// The outputs of a transaction that list a key, and have shares outside an escrow. Of a transaction that cannot be
+    /// read, because it is pruned for example, it finds only the unspent ones.
+    #[doc(hidden)]
+    pub fn free_outputs(&self, id: &TransactionId, key: PublicKey) -> Result<Vec<Spend>> {
+        let mut outputs = Vec::new();
+        match self.transaction(id) {
+            Ok(maker) => {
+                let indexes =
+                    (0..maker.outputs().len() as u32).filter(|index| is_free(&maker, *index));
+                for index in indexes {
+                    outputs.push(output_of(&maker, index, maker.asset())?.spend);
+                }
+            }
+            Err(error) if error.allows_state() => {
+                for page in self.unspent_pages(&key, None, Height(0)) {
+                    let free = page?.into_iter().filter(Listed::is_free).map(|it| it.output.spend);
+                    outputs.extend(free.filter(|spend| spend.output.transaction == *id));
+                }
+                if outputs.is_empty() {
+                    return Err(error);
+                }
+            }
+            Err(error) => return Err(error),
+        }
+        outputs.retain(|spend| spend.owners.contains(&key));
+        Ok(outputs)
+    }
+}
+
 /// Those makers of outputs that few requests can read.
 pub(crate) fn makers_of<'a>(
     client: &Client,
@@ -357,7 +375,11 @@ mod tests {
         };
         assert_eq!(spent(Some(5)), Some(vec![0]));
         assert_eq!(spent(Some(35)), None, "either co-owner's shares would pay");
-        assert_eq!(spent(Some(36)), Some(vec![0, 2, 3]));
+        assert_eq!(
+            spent(Some(36)),
+            None,
+            "the amount may be too large for the deposit that is meant"
+        );
         assert_eq!(spent(Some(56)), None, "both would give an unknown part");
         assert_eq!(spent(Some(85)), Some(vec![0, 1, 2, 3]));
         assert_eq!(spent(None), Some(vec![0, 1, 2, 3]));

@@ -64,23 +64,16 @@ pub(super) fn deposit(
         return Ok(Vec::new());
     }
     let transaction = fields.id("deposit")?;
-    let made = block_in_place(|| call.ledger.having(&transaction)?.transaction(&transaction));
-    let made = made.map_err(|error| Rejection::from(error).in_field(&fields.path("deposit")))?;
-    let holds = Vec::from_iter(made.terms().iter().flat_map(|it| &it.escrow).map(|it| it.output));
-    let joint = Vec::from_iter((0..).zip(made.outputs()).filter(|(index, output)| {
-        output.public_keys.len() > 1
-            && output.public_keys.contains(&payer)
-            && !holds.contains(index)
-    }));
+    let mut joint =
+        block_in_place(|| call.ledger.having(&transaction)?.free_outputs(&transaction, payer))
+            .map_err(|error| Rejection::from(error).in_field(&fields.path("deposit")))?;
+    joint.retain(|spend| spend.owners.len() > 1);
     let why = if joint.is_empty() {
         "has paid nothing that `from` owns jointly"
-    } else if joint.iter().any(|(_, output)| output.condition != joint[0].1.condition) {
+    } else if joint.iter().any(|spend| spend.condition != joint[0].condition) {
         "has paid several sets of joint owners, so it does not say whose amount pays"
     } else {
-        return Ok(joint
-            .iter()
-            .map(|&(index, _)| OutputReference { transaction, index })
-            .collect());
+        return Ok(joint.iter().map(|spend| spend.output).collect());
     };
     Err(fields.rejection("deposit", ErrorCode::FieldValue, why))
 }
