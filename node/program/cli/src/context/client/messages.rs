@@ -360,7 +360,7 @@ mod tests {
         #[rustfmt::skip]
         let table = [
             (400, r#"{"detail":"a\u001b[1mb"}"#, "400: a\u{fffd}[1mb"),
-            (401, r#"{"status":401}"#,           "a valid one as URL=KEY; --api-key"),
+            (401, r#"{"status":401}"#,           "the needed right as URL=KEY; --api-key"),
             (503, r#"{"detail":"\u001b"}"#,      "503: \u{fffd}; transaction 0000"),
         ];
         for (status, body, wanted) in table {
