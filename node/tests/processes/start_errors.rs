@@ -15,8 +15,8 @@ use cairn_ledger::genesis::Genesis;
 
 use super::federation::{Federation, NEWEST, Node, free_ports, until};
 
-/// A checksum of each file, except the lock, which is empty, and the query index, which is rebuilt
-/// from the blocks.
+/// A checksum of each file, except the query index, which is rebuilt from the blocks, and the second segment. That has
+/// no blocks here, and each start goes on filling it with zeros until it is complete.
 fn checksums(directory: &Path) -> BTreeMap<PathBuf, u32> {
     let mut found = BTreeMap::new();
     let mut directories = vec![directory.to_owned()];
@@ -26,7 +26,7 @@ fn checksums(directory: &Path) -> BTreeMap<PathBuf, u32> {
             let path = entry.unwrap().path();
             if path.is_dir() && !path.ends_with("data/index") {
                 directories.push(path);
-            } else if path.is_file() {
+            } else if path.is_file() && !path.with_extension("").ends_with("blocks/00000001") {
                 let mut hasher = crc32fast::Hasher::new();
                 let mut file = fs::File::open(&path).unwrap();
                 loop {
