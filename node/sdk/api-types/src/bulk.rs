@@ -22,9 +22,9 @@ pub struct BulkReads {
 pub struct BulkRead {
     /// The path with its query, such as `/api/v2/records/ID?revision=2`.
     pub target: String,
-    /// The body of a `POST`; left out for a `GET`.
+    /// The body of a `POST`, which the target's route checks; left out for a `GET`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<Object>, nullable = false)]
+    #[schema(value_type = Value)]
     pub body: Raw,
 }
 

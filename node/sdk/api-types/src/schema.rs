@@ -66,11 +66,6 @@ pub struct Cursor(String);
 #[schema(value_type = Option<Object>)]
 pub struct FreeForm(serde_json::Value);
 
-/// Any JSON value.
-#[derive(ToSchema)]
-#[schema(value_type = Value)]
-pub struct Anything(serde_json::Value);
-
 /// Why a transaction is no part of the ledger.
 #[derive(ToSchema)]
 pub(crate) struct Refused {

@@ -340,7 +340,7 @@ impl IndexedStatement {
     operation_id = "get_escrows",
     tag = "accounts",
     params(("key" = schema::KeyOrAddress, Path, description = "The sender or the receiver"), CutoffParameters, PageParameters),
-    responses((status = 200, description = "A page", body = AccountPage<OpenEscrow>), CommonFailures),
+    responses((status = 200, description = "A page", body = AccountPage<OpenEscrow>), NotFound, CommonFailures),
 )]
 pub(super) async fn escrows(
     State(api): ApiState,

@@ -42,7 +42,7 @@ const ROW_BYTES: usize = 512;
     operation_id = "get_signer",
     tag = "accounts",
     params(("key" = schema::KeyOrAddress, Path, description = "The address"), AsOf),
-    responses((status = 200, description = "The signer", body = PresentSigner), CommonFailures),
+    responses((status = 200, description = "The signer", body = PresentSigner), NotFound, CommonFailures),
 )]
 pub(super) async fn signer(
     State(api): ApiState,

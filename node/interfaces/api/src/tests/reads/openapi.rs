@@ -48,6 +48,11 @@ fn the_document_names_each_operation_once_and_nothing_that_is_not_there() {
         }
         let parameters = operation["parameters"].as_array().unwrap();
         assert!(parameters.iter().all(|it| it["description"].is_string()), "{method} {path}");
+        // A malformed parameter in the path is not found.
+        assert!(
+            !path.contains('{') || operation["responses"]["404"].is_object(),
+            "{method} {path}"
+        );
     }
 }
 
