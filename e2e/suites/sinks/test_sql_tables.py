@@ -53,8 +53,9 @@ def story(postgres: Postgres, tmp_path_factory: pytest.TempPathFactory) -> Itera
     script = "cd ..\n" + script.replace("$ ", "").replace("mkdir", "mkdir -p")
     with Federation(top / "federation") as federation:
         made = Story(federation, postgres.database(), top / "trial")
-        made.run("", "bash", "-ec", script + re.findall(r"```sh\n(.*?)```", GUIDE, re.DOTALL)[0])
+        made.run("", "bash", "-ec", script)
         load(federation.url, made.database)
+        made.run("", "bash", "-ec", re.findall(r"```sh\n(.*?)```", GUIDE, re.DOTALL)[0])
         yield made
 
 
