@@ -85,13 +85,14 @@ fn validators_join_leave_and_lose_a_volume_while_clients_write() {
     until("the first validator is not one any more", || {
         (validators(&federation.nodes[2]).len() == 4).then_some(())
     });
-    let height = federation.nodes[2].height().unwrap();
-    until("the first validator follows", || {
-        (federation.nodes[0].height()? > height && votes(&federation.nodes[0]).is_none())
-            .then_some(())
-    });
+    let mut removed = federation.nodes.remove(0);
+    let is_left_behind = |node: &Node| {
+        node.status()?["not_ready_because"].as_str()?.contains("has removed it").then_some(())
+    };
+    until("the first validator gets no later blocks", || is_left_behind(&removed));
+    let removal = removed.height();
 
-    let lost = &mut federation.nodes[3];
+    let lost = &mut federation.nodes[2];
     lost.kill();
     fs::remove_dir_all(lost.data()).unwrap();
     fs::create_dir(lost.data()).unwrap();
@@ -101,8 +102,9 @@ fn validators_join_leave_and_lose_a_volume_while_clients_write() {
     assert_eq!(names, ["validator-1", "validator-2", "validator-3", "validator-4"]);
 
     let mut acknowledged = load.stop();
-    acknowledged.push(federation.nodes[3].commits());
+    acknowledged.push(federation.nodes[2].commits());
     federation.agrees_on(&acknowledged);
+    assert_eq!(removed.height(), removal);
     federation.nothing_alarming();
     let genesis = cairn_verifier::Genesis::read(federation.genesis.to_json().as_bytes()).unwrap();
     for id in [&upgraded, acknowledged.last().unwrap()] {
@@ -128,13 +130,15 @@ fn validators_join_leave_and_lose_a_volume_while_clients_write() {
         assert!(done.as_ref().unwrap().status.success(), "{line}: {done:?}");
     }
     federation.start_all();
-    federation.nodes[4].commits();
-    assert_eq!(validators(&federation.nodes[1]).len(), 4);
+    federation.nodes[3].commits();
+    assert_eq!(validators(&federation.nodes[0]).len(), 4);
 
     // A removed validator without a connection is not ready, so that it gets no requests.
-    federation.nodes[1..].iter_mut().for_each(Node::kill);
+    removed.kill();
+    federation.nodes.iter_mut().for_each(Node::kill);
+    removed.start_and_serve();
     until("it is not ready", || {
-        let status = federation.nodes[0].status()?;
+        let status = removed.status()?;
         status["not_ready_because"].as_str()?.contains("no validator has connected").then_some(())
     });
 }

@@ -342,14 +342,28 @@ fn empty_founders_recover_only_with_the_blocks_of_a_member_that_joined_later() {
 }
 
 #[test]
-fn a_removed_member_writes_nothing_and_says_so() {
+fn a_removed_member_writes_nothing_and_reads_on_only_if_it_is_proposed_again() {
     run_in_simulator!();
-    let federation = running("removed");
+    let mut federation = running("removed");
     elect(&federation, "remove validator-3", [0, 1, 2]);
     says(&federation.nodes[3], "not_voting_because", "not a validator");
+    let removal = federation.nodes[3].height();
     let [create, _] = asset_and_transfer(0);
     let (status, text) = Client::new().commit(federation.nodes[3].api, &create).unwrap();
     assert!(status == 503 && text.contains("not a validator of the chain"), "{status} {text}");
     let written = federation.nodes[0].commits();
-    until("it still follows", || federation.nodes[3].has(&written).then_some(()));
+    says(&federation.nodes[3], "not_ready_because", "has removed it");
+    std::thread::sleep(std::time::Duration::from_secs(30));
+    assert_eq!(federation.nodes[3].height(), removal);
+
+    // An empty volume asks for a snapshot, and for all blocks at once.
+    federation.nodes[3].kill();
+    empty(&federation.nodes[3]);
+    federation.nodes[3].start_and_serve();
+    says(&federation.nodes[3], "not_ready_because", "has removed it");
+    assert_eq!(federation.nodes[3].height(), removal);
+
+    propose(&federation, &addition(&federation.nodes[3]), 0);
+    until("it follows again", || federation.nodes[3].has(&written).then_some(()));
+    until("it is ready", || (federation.nodes[3].status()?["ready"] == true).then_some(()));
 }

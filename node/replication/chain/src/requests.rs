@@ -2,7 +2,7 @@
 //! them from a store; the module `runtime` registers the service at the mesh.
 //!
 //! The table shows what one lying peer gains by each request or answer. A guest has no voting power, so its claims
-//! add nothing to a quorum or a median.
+//! add nothing to a quorum or a median. A removed validator reads no transaction [after its removal](last_block_for).
 //!
 //! | request | gain |
 //! |---|---|
@@ -27,6 +27,7 @@ mod snapshots;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cairn_history::History;
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::{BlockId, Height},
@@ -83,6 +84,20 @@ impl Request {
         writer.finish().into()
     }
 
+    /// Whether the answer could only be made of the transactions or the state after a block.
+    pub(crate) fn reads_after(self, last: Height) -> bool {
+        match self {
+            Self::BlocksFrom(first) => first > last,
+            Self::Snapshot(SnapshotRequest::Stored(_))
+            | Self::QuorumHeight
+            | Self::Report
+            | Self::OwnSignature
+            | Self::Consent(_)
+            | Self::CertifiedHeader(_) => false,
+            Self::Body(_) | Self::Snapshot(_) => true,
+        }
+    }
+
     /// Fails for an unknown kind of request, and for missing or surplus bytes.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("block request", bytes);
@@ -100,6 +115,13 @@ impl Request {
         reader.finish()?;
         Ok(request)
     }
+}
+
+/// The last block that a peer may read, if it is a removed validator. That member has the first index after the
+/// validators. It needs the block of its removal to learn of it, and stays connected to serve the earlier ones.
+pub fn last_block_for(history: &History, peer: Peer) -> Option<Height> {
+    let follows_the_validators = usize::from(peer) == history.epoch().set.validators().len();
+    follows_the_validators.then(|| history.removal()).flatten()
 }
 
 /// Requests the consent of a peer to a protocol, as JSON. A program that does not support the

@@ -27,7 +27,7 @@ pub enum Role<S = ()> {
     /// the volume.
     WithoutKey(ValidatorIndex),
     /// The member that the last change removed. It keeps an address in the mesh, because it may have
-    /// blocks that the validators lack.
+    /// blocks that the validators lack. It gets no later blocks, unless an election proposes it again.
     Removed,
     /// Any other member. Validators accept its connections while an election proposes it.
     Guest,

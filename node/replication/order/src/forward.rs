@@ -56,7 +56,10 @@ impl Transport for MeshTransport {
     }
 
     fn send_to_all(&self, message: Bytes) {
-        self.mesh.broadcast(Channel::Order, message);
+        // Guests take no part in the log, and a removed validator must not see its batches.
+        for peer in (0..).take(self.set.validators().len()) {
+            self.mesh.send(peer, Channel::Order, message.clone());
+        }
     }
 
     fn may_reach(&self, peer: Peer) -> bool {

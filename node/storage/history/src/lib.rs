@@ -457,6 +457,20 @@ impl History {
         epochs.flat_map(|epoch| epoch.elections.iter().rev().map(|election| (epoch.made, election)))
     }
 
+    /// The block that removed the validator which the last change took out. It is the last one that this member may
+    /// read. `None` without such a member, and while an election proposes to admit it again.
+    pub fn removal(&self) -> Option<Height> {
+        let tip = self.tip.read();
+        let key = tip.record().left()?.validator.member_key;
+        let mut proposed = tip.record().elections().iter().map(|it| &it.change.validator);
+        if proposed.any(|validator| validator.member_key == key && validator.power > 0) {
+            return None;
+        }
+        let lacks_it =
+            |epoch: &&Epoch| epoch.set.validators().iter().all(|it| it.member_key != key);
+        self.epochs.iter().rev().take_while(lacks_it).last().map(|epoch| epoch.made)
+    }
+
     /// The blocks with which the chain continued after the loss of a quorum.
     pub fn recoveries(&self) -> &[Height] {
         &self.recoveries

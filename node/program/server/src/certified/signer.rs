@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use cairn_api::certified::{ReadResults, Uncertified};
 use cairn_base::clock::steady_ms;
-use cairn_chain::deterministic::ChainStatus;
+use cairn_chain::{deterministic::ChainStatus, requests::last_block_for};
 use cairn_erasure::Eraser;
 use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, planted, signature::SigningKey};
 use cairn_mesh::{Decline, Peer, Service};
@@ -44,6 +44,8 @@ pub(super) enum ReadSignError {
     NotVoting,
     #[error("it lacks its consensus key")]
     NoConsensusKey,
+    #[error("it signs nothing for a removed validator")]
+    AskerRemoved,
     #[error("it has too many open requests")]
     Overloaded,
     #[error("it lacks block {0}")]
@@ -217,6 +219,10 @@ impl Service for ReadSigner {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
+        // A signature would confirm a guess at the later state.
+        if last_block_for(&self.query.history(), from).is_some() {
+            return Err(ReadSignError::AskerRemoved.into());
+        }
         match ReadRequest::decode(&request)? {
             ReadRequest::Confirm => Ok(self.confirm()?.encode().into()),
             ReadRequest::Erasure(request) => Ok(self.confirm_erasure(request).await?),

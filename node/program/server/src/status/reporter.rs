@@ -443,6 +443,13 @@ impl StatusReporter {
     fn not_ready_because(&self, chain: &ChainStatus, behind: u64) -> Option<String> {
         if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
             Some(why)
+        } else if behind > 0
+            && self.role == Role::Removed
+            && let Some(last) = self.history.removal()
+        {
+            Some(format!(
+                "block {last} has removed it: it gets no later blocks unless an election proposes it again"
+            ))
         } else if behind > READY_WITHIN_BLOCKS {
             Some(format!("{behind} blocks behind the best peer"))
         } else if let Some(why) = self.pruner.incomplete_because() {

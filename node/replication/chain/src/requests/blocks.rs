@@ -21,14 +21,15 @@ const READ_WITHIN: Duration = Duration::from_secs(1);
 /// The maximum size of the blocks in a response, which contains at least one block.
 const ANSWER_BYTES_MAX: usize = BLOCK_BYTES_MAX;
 
-/// Reads the blocks from a height on, also those behind a damaged one that are no part of the state yet. `founders` is the number of validators in the genesis, which [`Block::encode`]
-/// needs for the certificate.
+/// Reads the blocks from a height on, also those behind a damaged one that are no part of the state yet, but none after
+/// `last`. `founders` is the number of validators in the genesis, which [`Block::encode`] needs for the certificate.
 pub(crate) fn answer(
     store: &dyn Store,
     from: Height,
+    last: Option<Height>,
     founders: usize,
 ) -> Result<Bytes, RequestError> {
-    read_blocks(store, from, founders, READ_WITHIN)
+    read_blocks(store, from, last, founders, READ_WITHIN)
 }
 
 /// Decodes the blocks of an answer. Their certificates are not verified.
@@ -44,13 +45,15 @@ pub fn decode_blocks(bytes: &[u8], founders: usize) -> Result<Vec<Block>, Decode
 fn read_blocks(
     store: &dyn Store,
     from: Height,
+    last: Option<Height>,
     founders: usize,
     within: Duration,
 ) -> Result<Bytes, RequestError> {
     let mut writer = Writer::default();
     let watch = Stopwatch::start();
     let mut height = from;
-    while writer.is_empty() || watch.elapsed() < within {
+    while last.is_none_or(|last| height <= last) && (writer.is_empty() || watch.elapsed() < within)
+    {
         let block = match store.written_block(height) {
             Ok(Some(block)) => block,
             Ok(None) => break,
@@ -84,8 +87,12 @@ mod tests {
         for note in ["one", "two", "three"] {
             federation.commit(&store, &[create(&key(1), note, &[(&[key(1).public()], 1)]).bytes]);
         }
-        for (within, count) in [(Duration::ZERO, 1), (Duration::MAX, 3)] {
-            let response = read_blocks(&store, Height(1), 4, within).unwrap();
+        for (last, within, count) in [
+            (None, Duration::ZERO, 1),
+            (None, Duration::MAX, 3),
+            (Some(Height(2)), Duration::MAX, 2),
+        ] {
+            let response = read_blocks(&store, Height(1), last, 4, within).unwrap();
             assert_eq!(decode_blocks(&response, 4).unwrap().len(), count);
         }
     }

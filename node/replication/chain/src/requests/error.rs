@@ -12,6 +12,8 @@ pub(crate) enum RequestError {
     BatchOfGuest,
     #[error("a former member gets only headers")]
     FormerMember,
+    #[error("block {0} has removed the asking validator, which gets nothing later")]
+    Removed(Height),
     #[error("this validator does not vote")]
     NotVoting,
     #[error("there is no block {0} here")]

@@ -63,7 +63,8 @@ impl LaterBlocks {
     async fn read(&self, from: Height) -> Vec<Block> {
         let store = Arc::clone(&self.store);
         let founders = self.founders;
-        let read = move || decode_blocks(&answer(&*store, from, founders).ok()?, founders).ok();
+        let read =
+            move || decode_blocks(&answer(&*store, from, None, founders).ok()?, founders).ok();
         spawn_blocking(read).await.ok().flatten().unwrap_or_default()
     }
 }

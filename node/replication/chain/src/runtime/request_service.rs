@@ -17,7 +17,7 @@ use crate::{
     deterministic::{Chain, ChainStatus, MessageVerifier, PeerReports},
     requests::{
         ProposedBodies, Request, RequestError, SnapshotRequest, answer_snapshot, blocks, bodies,
-        certified,
+        certified, last_block_for,
     },
 };
 
@@ -41,11 +41,18 @@ impl Service for RequestService {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
-        let answer = match Request::decode(&request)? {
+        let request = Request::decode(&request)?;
+        let last = last_block_for(&self.history, from);
+        if let Some(last) = last
+            && request.reads_after(last)
+        {
+            return Err(RequestError::Removed(last).into());
+        }
+        let answer = match request {
             Request::CertifiedHeader(height) => self.answer_header(from, height).await?,
             // A former member may ask only for a header, to learn whether a recovery has abandoned its branch.
             _ if from == FORMER_MEMBER => return Err(RequestError::FormerMember.into()),
-            Request::BlocksFrom(height) => self.answer_blocks(height).await?,
+            Request::BlocksFrom(height) => self.answer_blocks(height, last).await?,
             Request::Body(block) => bodies::answer(&self.bodies, &block)?,
             Request::QuorumHeight => quorum_height::answer(&self.status.borrow())?,
             Request::Report => self.reports.own_report(&self.status.borrow()).encode().into(),
@@ -83,10 +90,14 @@ impl RequestService {
         Ok(answer?)
     }
 
-    async fn answer_blocks(&self, first_height: Height) -> Result<Bytes, RequestError> {
+    async fn answer_blocks(
+        &self,
+        first: Height,
+        last: Option<Height>,
+    ) -> Result<Bytes, RequestError> {
         let store = self.store.clone();
         let founders = self.history.epoch().set.founders();
-        let task = spawn_blocking(move || blocks::answer(&*store, first_height, founders));
+        let task = spawn_blocking(move || blocks::answer(&*store, first, last, founders));
         task.await.map_err(|_| RequestError::BlocksTaskFailed)?
     }
 
