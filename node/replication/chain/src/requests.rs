@@ -84,16 +84,16 @@ impl Request {
         writer.finish().into()
     }
 
-    /// Whether the answer could only be made of the transactions or the state after a block.
+    /// Whether the request is for transactions or state after a block.
     pub(crate) fn reads_after(self, last: Height) -> bool {
         match self {
             Self::BlocksFrom(first) => first > last,
-            Self::Snapshot(SnapshotRequest::Stored(_))
-            | Self::QuorumHeight
+            Self::QuorumHeight
             | Self::Report
             | Self::OwnSignature
             | Self::Consent(_)
             | Self::CertifiedHeader(_) => false,
+            // If it learnt which blocks are pruned, it would ask for a snapshot again and again.
             Self::Body(_) | Self::Snapshot(_) => true,
         }
     }

@@ -12,8 +12,7 @@ use cairn_ledger::{
 
 use crate::journal::{Journal, JournalRecord};
 
-/// What a process does in one epoch. Every role but [`Role::Voter`] follows the chain: it verifies
-/// and serves blocks, and signs no vote.
+/// What a process does in one epoch. Every role verifies and serves blocks, and only [`Role::Voter`] signs votes.
 ///
 /// The chain gets a `Role<Signer>`, so only a voter has a key. All other parts get a plain `Role`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -243,6 +243,15 @@ fn an_organisation_notices_that_its_last_validator_was_voted_out() {
 }
 
 #[test]
+fn a_validator_that_was_voted_out_holds_up_no_restart() {
+    let mut world = found("a1 a2 b1 b2 b3 b4 b5", OnVolume);
+    world.after(&[("a1", Expel)]).says("a", "Available", "True");
+    world.after(&[("a2", RestartAll)]);
+    let restarted = world.owner("a").restarted.clone();
+    assert!(restarted.contains(&"a2".to_owned()), "{restarted:?}\n{}", world.describe());
+}
+
+#[test]
 fn keys_that_took_the_quorum_can_be_put_back() {
     let mut world = found(FOUR, NewSecret);
     let all = |edit| ["a1", "a2", "a3"].map(|name| (name, edit));

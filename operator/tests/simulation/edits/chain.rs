@@ -127,7 +127,8 @@ impl Chain {
         let view = self.view(process);
         let is_at_home =
             self.seat(process).is_some() && (process.record > 0 || self.signs(process));
-        let ready = is_at_home || self.connected(process).next().is_some();
+        let ready =
+            is_at_home || self.connected(process).next().is_some() && !is_removed(view, process);
         let power = view.set().validators().iter().map(|it| (it.name.clone(), it.power));
         let quorum = self.sees_quorum(process);
         NodeReport {
@@ -209,7 +210,9 @@ impl Chain {
 
     fn sees_quorum(&self, process: &Process) -> bool {
         let voting = self.voting(process);
-        have_quorum(self.view(process).set().validators(), |it| voting.contains(&it.name))
+        let view = self.view(process);
+        !is_removed(view, process)
+            && have_quorum(view.set().validators(), |it| voting.contains(&it.name))
     }
 
     fn takes_part(&self, process: &Process) -> bool {
@@ -225,10 +228,16 @@ impl Chain {
                     process.peers.values().chain(process.environment.addresses.values());
                 known.any(|it| it.as_str() == Some(&wanted)) && self.accepts(other, process)
             });
-            asked
-                .chain(self.connected(process))
-                .map(|it| it.record)
-                .fold(process.record, usize::max)
+            let served = |by: &Process| {
+                if !is_removed(self.view(by), process) {
+                    return by.record;
+                }
+                let has_it = |it: &Federation| {
+                    it.members().any(|it| it.validator.member_key == process.member_key)
+                };
+                self.records[..by.record].iter().rposition(has_it).unwrap() + 1
+            };
+            asked.chain(self.connected(process)).map(served).fold(process.record, usize::max)
         };
         let records: Vec<_> = self.processes.values().map(best).collect();
         for (process, record) in self.processes.values_mut().zip(records) {
@@ -377,4 +386,11 @@ fn wanted(name: &str, entry: &toml::Value, before: Option<&Member>) -> Option<Me
         validator: Validator { name: name.to_owned(), consensus_key, member_key, power },
         address,
     })
+}
+
+/// Whether the last change has removed a process, and no election proposes it again. It then gets no later blocks.
+fn is_removed(record: &Federation, process: &Process) -> bool {
+    let is_it = |it: &Validator| it.member_key == process.member_key && it.power > 0;
+    record.left().is_some_and(|it| is_it(&it.validator))
+        && !record.elections().iter().any(|it| is_it(&it.change.validator))
 }

@@ -361,6 +361,14 @@ impl StatusReporter {
         }
     }
 
+    /// Why it cannot follow the chain, if an election has removed it.
+    fn removed_because(&self) -> Option<String> {
+        let last = self.history.removal().filter(|_| self.role == Role::Removed)?;
+        Some(format!(
+            "block {last} has removed it: it gets no later blocks unless an election proposes it again"
+        ))
+    }
+
     /// Why the chain counts as stalled: transactions have waited too long for the next block.
     fn stalled_because(&mut self, chain: &ChainStatus) -> Option<String> {
         let height = chain.tip.height;
@@ -377,6 +385,9 @@ impl StatusReporter {
         let waited = onset.since.elapsed();
         if waited < DECIDED_WITHIN {
             return None;
+        }
+        if let Some(why) = self.removed_because() {
+            return Some(why);
         }
         let next = height.next();
         let seconds = DECIDED_WITHIN.as_secs();
@@ -443,13 +454,8 @@ impl StatusReporter {
     fn not_ready_because(&self, chain: &ChainStatus, behind: u64) -> Option<String> {
         if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
             Some(why)
-        } else if behind > 0
-            && self.role == Role::Removed
-            && let Some(last) = self.history.removal()
-        {
-            Some(format!(
-                "block {last} has removed it: it gets no later blocks unless an election proposes it again"
-            ))
+        } else if let Some(why) = self.removed_because().filter(|_| behind > 0) {
+            Some(why)
         } else if behind > READY_WITHIN_BLOCKS {
             Some(format!("{behind} blocks behind the best peer"))
         } else if let Some(why) = self.pruner.incomplete_because() {
