@@ -132,10 +132,6 @@ fn variables(gateway: &Gateway<'_>) -> Vec<EnvVar> {
         vec![variable("CAIRN_LOG_FORMAT", "json"), variable("CAIRN_URL", &gateway.connection.urls)];
     // An image of 0.4.0, which a held ledger runs, keeps names only with it.
     variables.push(variable("CAIRN_GATEWAY_KEEP_NAMES", "true"));
-    // A variable, because an image of 0.4.0 would refuse the key. It would replace the user's.
-    if gateway.spec.config.as_ref().is_none_or(|config| config.get("index_dir").is_none()) {
-        variables.push(variable("CAIRN_GATEWAY_INDEX_DIR", SCRATCH));
-    }
     if access.ca_secret.is_some() {
         variables.push(variable("CAIRN_CA", &format!("{FOLDER}-ca/ca.crt")));
     } else if gateway.ca_bundle().is_some() {
@@ -152,6 +148,10 @@ fn variables(gateway: &Gateway<'_>) -> Vec<EnvVar> {
         variables.push(variable("CAIRN_API_HOSTS", &hosts.join(",")));
         if gateway.spec.tls_secret_name.is_none() {
             variables.push(variable("CAIRN_API_PLAINTEXT", "true"));
+        }
+        // The variable would replace the user's directory.
+        if gateway.spec.config.as_ref().is_none_or(|config| config.get("index_dir").is_none()) {
+            variables.push(variable("CAIRN_GATEWAY_INDEX_DIR", SCRATCH));
         }
     }
     variables
@@ -178,10 +178,12 @@ fn volumes(gateway: &Gateway<'_>) -> Vec<(VolumeMount, Volume)> {
         (read_only_mount(&volume.name, &format!("{FOLDER}-{}", volume.name)), volume)
     });
     let config = config_map_volume("config", &name.gateway_server(), None);
-    let scratch = (mount("scratch", SCRATCH), empty_volume("scratch", None));
+    // The image of a held ledger has no feed, and its pods do not restart for a volume.
+    let scratch = (gateway.access != Access::Held)
+        .then(|| (mount("scratch", SCRATCH), empty_volume("scratch", None)));
     [(read_only_mount("config", FOLDER), config)]
         .into_iter()
         .chain(mounted)
-        .chain([scratch])
+        .chain(scratch)
         .collect()
 }

@@ -337,7 +337,9 @@ fn the_gateway_of_a_held_ledger_keeps_its_image_and_its_callers() {
     world.start_pods();
     assert!(world.object("NetworkPolicy")["spec"]["ingress"][0]["from"].is_null());
     assert!(!world.object("Deployment").to_string().contains("CAIRN_API_"));
-    assert!(!world.object("Deployment").to_string().contains("/exclude"), "its pods would restart");
+    for new in ["/exclude", "INDEX_DIR", "scratch"] {
+        assert!(!world.object("Deployment").to_string().contains(new), "{new} restarts its pods");
+    }
     for image in [json!({ "image": { "tag": "2" } }), json!({ "gateway": { "image": "cairn:2" } })]
     {
         world.edit(&image);
